@@ -2,6 +2,7 @@
 import type { Registrator } from '../../host/registrator/index.ts';
 import { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { Endings } from '../deployed/endings.ts';
+import { ProcessLimits } from '../deployed/process-limits.ts';
 import { ReleaseLocks } from '../deployed/release-locks.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
 import type { LocalState } from '../local/local-state.ts';
@@ -9,7 +10,7 @@ import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
 export function assembleDeployedContainers(
-  { config, clock, files, logger, metrics }: AgentContext,
+  { config, clock, engines, files, logger, metrics }: AgentContext,
   { role, tokens }: ClusterComponents,
   local: { readonly registrators: readonly Registrator[]; readonly exits: ContainerExits; readonly state: LocalState },
 ): DeployedContainers {
@@ -23,6 +24,9 @@ export function assembleDeployedContainers(
     checksOf: (serviceId) => [...state.checkIdsOf(serviceId)].flatMap((id) => state.checks.get(id)?.check ?? []),
     exits,
     endings: new Endings(files, logger),
+    processLimits: new ProcessLimits((id) =>
+      Promise.any(engines.flatMap((engine) => engine.countProcesses?.(id) ?? [])).catch(() => 0),
+    ),
     locks: new ReleaseLocks({ caller: role.caller, datacenter: config.datacenter, token: () => tokens.dns, clock }),
     clock,
     logger,

@@ -7,6 +7,8 @@ import type { Ending } from './endings.ts';
 
 /** Docker takes a shorter run for a failed start, and delays the next one, in ms. */
 const stableRunMs = 10_000;
+/** A program that ends sooner with exit code 0 has probably detached or printed its usage, in ms. */
+const batchMsMin = 3_000;
 /** How long a new container may fail its checks or restart while its deployment waits for it, in ms. */
 const startupMs = 120_000;
 
@@ -20,6 +22,7 @@ interface Observation {
   readonly ending: Ending | undefined;
   /** Whether it has crashed several times, and has not yet run for longer than between those crashes. */
   readonly keepsCrashing: boolean;
+  readonly isAtProcessLimit: boolean;
   readonly previous: DeployedContainer | undefined;
   readonly nowMs: number;
 }
@@ -68,6 +71,7 @@ function faultOf(observation: Observation): DeployedFault | undefined {
   if (isInRestartLoop(observation)) return 'restart-loop';
   if (state !== 'running' || deployment.health === 'starting' || serviceMaintenanceIn(checks)) return undefined;
   if (checks.some(isStopCheck)) return 'stopped';
+  if (observation.isAtProcessLimit) return 'process-limit';
   if (checks.some(isFailing)) return 'check-failing';
   return deployment.health === 'unhealthy' ? 'unhealthy' : undefined;
 }
@@ -80,8 +84,8 @@ const isFailing = ({ Status, Output }: HealthCheck): boolean => Status === 'crit
 /** A worker may end after each batch of work and rely on its restart policy, so a restart alone is not a fault. */
 function isInRestartLoop({ container: { state, deployment }, keepsCrashing, previous, nowMs }: Observation): boolean {
   if (keepsCrashing) return true;
-  const { startedMs, exitedMs, restarts } = deployment;
-  if (state === 'restarting') return exitedMs - startedMs < stableRunMs;
+  const { startedMs, exitedMs, exitCode, restarts } = deployment;
+  if (state === 'restarting') return exitedMs - startedMs < (exitCode === 0 ? batchMsMin : stableRunMs);
   return previous?.fault === 'restart-loop' && restarts > 0 && nowMs - startedMs < stableRunMs;
 }
 

@@ -8,9 +8,10 @@ import { groupBy } from '../../views/index.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
 import { assess, type DeployedExplanation, mayBeReleasing } from './assessment.ts';
 import { type Endings, settlingMs } from './endings.ts';
+import type { ProcessLimits } from './process-limits.ts';
 import type { ReleaseLocks } from './release-locks.ts';
 
-/** How often the containers are assessed if nothing else asks for it, in ms. It is the usual interval of a scrape. */
+/** How often the containers are assessed at least, in ms. It is the usual interval of a scrape. */
 const intervalMs = 15_000;
 
 interface DeployedContainersOptions {
@@ -21,6 +22,7 @@ interface DeployedContainersOptions {
   readonly checksOf: (serviceId: string) => readonly HealthCheck[];
   readonly exits: Pick<ContainerExits, 'current' | 'keepsCrashing'>;
   readonly endings: Endings;
+  readonly processLimits: ProcessLimits;
   readonly locks: Pick<ReleaseLocks, 'isHeld' | 'refresh'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,7 +34,8 @@ export class DeployedContainers implements Indexed {
   readonly #changes = new ChangeIndex();
   #current: readonly DeployedContainer[] = [];
   #isStarted = false;
-  #timer: Timer | undefined;
+  #pollTimer: Timer | undefined;
+  #recheckTimer: Timer | undefined;
 
   constructor(options: DeployedContainersOptions) {
     this.#options = options;
@@ -48,12 +51,13 @@ export class DeployedContainers implements Indexed {
 
   start(): void {
     this.#isStarted = true;
-    this.#schedule();
+    this.#schedulePoll();
   }
 
   stop(): void {
     this.#isStarted = false;
-    this.#timer?.cancel();
+    this.#pollTimer?.cancel();
+    this.#recheckTimer?.cancel();
   }
 
   /** @param containers All containers of the host. One that is missing counts as removed. */
@@ -70,7 +74,7 @@ export class DeployedContainers implements Indexed {
     });
     if (!isDeepStrictEqual(before, this.#current)) this.#changes.increment();
     this.#setGauges(before);
-    this.#schedule();
+    this.#scheduleRecheck(nowMs);
     return this.#current;
   }
 
@@ -78,7 +82,7 @@ export class DeployedContainers implements Indexed {
     containers: readonly ContainerExplanation[],
     nowMs: number,
   ): readonly { readonly result: DeployedContainer; readonly isExcusable: boolean }[] {
-    const { exits, endings, checksOf } = this.#options;
+    const { exits, endings, processLimits, checksOf } = this.#options;
     // The list can be a few seconds older than the events.
     const removed = new Set(exits.current.filter(({ isRemoved }) => isRemoved).map(({ id }) => id));
     const existing = containers.filter(({ id, state }) => !removed.has(id) && !['removing', 'removed'].includes(state));
@@ -90,6 +94,7 @@ export class DeployedContainers implements Indexed {
         checks: container.services.flatMap(({ id }) => checksOf(id)),
         ending: endingOf.get(container.id),
         keepsCrashing: exits.keepsCrashing(container.id),
+        isAtProcessLimit: processLimits.isReached(container.id),
         previous: previous.get(container.id),
         nowMs,
       });
@@ -113,23 +118,32 @@ export class DeployedContainers implements Indexed {
     }
   }
 
-  #schedule(): void {
-    const { clock, logger } = this.#options;
-    this.#timer?.cancel();
-    if (!this.#isStarted) return;
-    const isChanging = this.#current.some((each) => each.isReleasing || clock.wallMs() - each.exitedMs < settlingMs);
-    this.#timer = clock.after(isChanging ? settlingMs : intervalMs, () => {
-      void this.#poll()
-        .catch((error: unknown) => logger.debug('Cannot assess the deployed containers', { error }))
-        .finally(() => this.#schedule());
-    });
+  /** No event tells that a release has ended, or that an exit has settled. */
+  #scheduleRecheck(nowMs: number): void {
+    this.#recheckTimer?.cancel();
+    const isChanging = this.#current.some(({ isReleasing, exitedMs }) => isReleasing || nowMs - exitedMs < settlingMs);
+    if (this.#isStarted && isChanging)
+      this.#recheckTimer = this.#options.clock.after(settlingMs, () => void this.#refresh());
+  }
+
+  #schedulePoll(): void {
+    if (this.#isStarted) this.#pollTimer = this.#options.clock.after(intervalMs, () => void this.#poll());
   }
 
   /** A host without a deployed container gets no requests for this. */
   async #poll(): Promise<void> {
-    const { endings, tracked, list } = this.#options;
-    await endings.load();
-    if (!endings.isEmpty || tracked().some(isDeployed)) await this.update(await list());
+    const { endings, processLimits, tracked } = this.#options;
+    await Promise.all([endings.load(), processLimits.sample(tracked())]);
+    if (!endings.isEmpty || tracked().some(isDeployed)) await this.#refresh();
+    this.#schedulePoll();
+  }
+
+  async #refresh(): Promise<void> {
+    try {
+      await this.update(await this.#options.list());
+    } catch (error) {
+      this.#options.logger.debug('Cannot assess the deployed containers', { error });
+    }
   }
 }
 

@@ -17,6 +17,8 @@ export interface DockerEngine {
   listContainers(options: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]>;
   /** @throws EngineError with statusCode 404 if the container does not exist. */
   inspectContainer(id: string, signal?: AbortSignal): Promise<ContainerInspect>;
+  /** Counts the processes and threads of a running container. */
+  countProcesses?(id: string): Promise<number>;
   inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect>;
   /** @param id a name or ID. @throws EngineError with statusCode 404 if it does not exist, 403 behind some proxies. */
   inspectNetwork(id: string, signal?: AbortSignal): Promise<NetworkInspect>;

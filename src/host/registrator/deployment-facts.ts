@@ -18,6 +18,8 @@ export interface DeploymentFacts {
   readonly mayComplete: boolean;
   /** The status of its HEALTHCHECK. */
   readonly health?: string;
+  /** Its `pids_limit`. A limit of 1 is omitted, because it is meant to be reached. */
+  readonly processLimit?: number;
 }
 
 /**
@@ -37,6 +39,7 @@ export function deploymentFactsOf(inspect: ContainerInspect): DeploymentFacts {
   const { State: state = {} } = inspect;
   const restartsAlways = ['always', 'unless-stopped'].includes(inspect.HostConfig?.RestartPolicy?.Name ?? '');
   const health = state.Health?.Status;
+  const processLimit = inspect.HostConfig?.PidsLimit ?? 0;
   return {
     imageId: shortId(inspect.Image?.replace(/^sha256:/, '') ?? ''),
     createdMs: timeMsOf(inspect.Created),
@@ -48,6 +51,7 @@ export function deploymentFactsOf(inspect: ContainerInspect): DeploymentFacts {
     restartsAlways,
     mayComplete: !restartsAlways && !isServer(inspect),
     ...(health && health !== 'none' && { health }),
+    ...(processLimit > 1 && { processLimit }),
   };
 }
 

@@ -139,6 +139,12 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     );
   }
 
+  async countProcesses(id: string): Promise<number> {
+    const path = `/containers/${encodeURIComponent(id)}/stats?`;
+    const stats = await this.request({ method: 'GET', path, query: { stream: 0, 'one-shot': 1 }, success: [200] });
+    return (stats as { readonly pids_stats?: { readonly current?: number } }).pids_stats?.current ?? 0;
+  }
+
   inspectImage(id: string, signal?: AbortSignal): Promise<ImageInspect> {
     const path = `/images/${encodeURIComponent(id)}/json`;
     return this.request({ method: 'GET', path, success: [200] }, signal) as Promise<ImageInspect>;

@@ -10,6 +10,7 @@ const kinds: Readonly<Record<DeployedFault, Kind>> = {
   'restart-loop': ['restart_loop', 'is in a restart loop'],
   'check-failing': ['check_failing', 'fails a check'],
   unhealthy: ['check_failing', 'fails its HEALTHCHECK'],
+  'process-limit': ['container_at_process_limit', 'is at its pids_limit, and can start no process or thread'],
   'start-failed': ['container_start_failed', 'could not be started'],
   crashed: ['container_crashed', 'crashed'],
   'out-of-memory': ['container_out_of_memory', 'ran out of memory'],
@@ -68,6 +69,11 @@ function remedyOf(node: string, name: string, fault: DeployedFault): Pick<Contai
       return {
         remedy: `Read the output of the check on ${node}:`,
         command: docker("inspect --format '{{json .State.Health.Log}}'"),
+      };
+    case 'process-limit':
+      return {
+        remedy: `Raise the limit, or set "init: true" if it collects zombie processes. List its processes on ${node}:`,
+        command: docker('top'),
       };
     case 'out-of-memory':
       return { remedy: 'Raise its memory limit or reduce its memory use, and deploy it again.' };

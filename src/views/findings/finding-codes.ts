@@ -17,6 +17,7 @@ export const findingCodes = [
   'cluster_unreadable',
   'connection_closed',
   'connection_refused',
+  'container_at_process_limit',
   'container_crashed',
   'container_crashes_repeatedly',
   'container_down',

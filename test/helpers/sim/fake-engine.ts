@@ -47,6 +47,7 @@ export interface FakeContainerSpec {
   readonly networks?: readonly string[];
   readonly healthcheck?: { readonly Test: readonly string[]; readonly Interval?: number };
   readonly stopSignal?: string;
+  readonly pidsLimit?: number;
   readonly restartPolicy?: { readonly Name: string; readonly MaximumRetryCount?: number };
   /** Removes the container when it exits (`--rm`). */
   readonly autoRemove?: boolean;
@@ -582,6 +583,7 @@ export class FakeEngine implements DockerEngine {
       HostConfig: {
         NetworkMode: mode,
         PortBindings: published,
+        ...(spec.pidsLimit && { PidsLimit: spec.pidsLimit }),
         RestartPolicy: spec.restartPolicy ?? { Name: 'no', MaximumRetryCount: 0 },
       },
       NetworkSettings: { Ports: ports, Networks: networks },

@@ -34,6 +34,7 @@ export type DeployedFault =
   | 'restart-loop'
   | 'check-failing'
   | 'unhealthy'
+  | 'process-limit'
   | 'start-failed'
   | 'crashed'
   | 'out-of-memory'

@@ -92,6 +92,16 @@ test('a failing check of the agent counts in the metric, and a drain or a check 
   expect(await stateWith('_service_maintenance:web', '')).toEqual(['maintenance', 0]);
 });
 
+test('a worker that stays at its process limit fails, and one that reaches it once does not', async () => {
+  await host.deploy('worker', { pidsLimit: 20 }, 20_000);
+  const findings = [];
+  for (host.processCount of [20, 19, 20, 20, 3]) {
+    await host.settle(14_000);
+    findings.push((await host.findings()).join());
+  }
+  expect(findings).toEqual(['', '', '', 'critical container_at_process_limit', '']);
+});
+
 test('the metric follows the containers without a report, as when there is no leader', async () => {
   host.areServersFrozen = true;
   host.engine.die(await host.deploy('worker', {}, 20_000), 1);
@@ -145,7 +155,7 @@ describe('nothing is raised for', () => {
       host.engine.dieRestarting(id, 0);
       expect(await host.findings()).toEqual([]);
       host.engine.startAgain(id);
-      await host.settle(30_000);
+      await host.settle(8_000);
     }
   });
 

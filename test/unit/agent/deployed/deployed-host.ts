@@ -1,6 +1,7 @@
 /** A host whose deployed containers pass through a real registrator and the report's wire format. */
 import { DeployedContainers } from '../../../../src/agent/deployed/deployed-containers.ts';
 import { Endings } from '../../../../src/agent/deployed/endings.ts';
+import { ProcessLimits } from '../../../../src/agent/deployed/process-limits.ts';
 import { ReleaseLocks } from '../../../../src/agent/deployed/release-locks.ts';
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
 import { ContainerExits } from '../../../../src/agent/host-report/container-exits.ts';
@@ -27,6 +28,7 @@ export class DeployedHost extends Host {
   /** The version of the lock of the project `shop`, if it is held. */
   lockVersion: number | undefined;
   areServersFrozen = false;
+  processCount = 1;
   #agent!: { registrator: Registrator; exits: ContainerExits; deployed: DeployedContainers; list: ContainerList };
 
   async startAgent(): Promise<this> {
@@ -45,6 +47,7 @@ export class DeployedHost extends Host {
       checksOf: () => this.checks as HealthCheck[],
       exits,
       endings: new Endings(this.files, silentLogger),
+      processLimits: new ProcessLimits(() => Promise.resolve(this.processCount)),
       locks: new ReleaseLocks({ caller: { call } as NamedCaller, datacenter: 'dc1', token: () => '', clock }),
       clock,
       logger: silentLogger,
