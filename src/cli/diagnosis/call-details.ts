@@ -21,6 +21,10 @@ export function callDetails(
   const sources = isConnection ? sourcesOf(trace) : [];
   return {
     sections: {
+      'The caller has logged errors, which may concern other calls': trace.loggedErrors.map(({ atMs, text }) => [
+        `${formatDuration(nowMs - atMs)} ago`,
+        text,
+      ]),
       'If calls still fail': isConnection ? describeNextSteps(trace, sources).map((line) => [line]) : [],
       Test: describeTest(trace).map((line) => [line]),
       'Who may call': describePrivatePorts(trace.instances.map(({ instance }) => instance.Service)).map((line) => [
@@ -43,6 +47,7 @@ export function callDetails(
       connections: virtualAddress?.connections ?? null,
       instances: rows,
       unusedPorts: trace.unusedPorts,
+      loggedErrors: trace.loggedErrors,
       sourceAddresses: sources,
       containerCall: access ? { container: caller?.name ?? null, name, addresses: lookup.addresses, attempts } : null,
     },
@@ -95,7 +100,7 @@ function describeTest(trace: CallTrace): readonly string[] {
     `From ${describeCaller(trace)}, ${name} ${resolved}. ${results ? `Connections: ${results}.` : 'No connection was tried.'}`,
     ...trace.unusedPorts.map(
       (port) =>
-        `Port ${port} was left out, because nothing listens on it. If a caller needs it, test ${called.host}:${port}.`,
+        `Port ${port} was skipped, because nothing listens on it. If a caller needs it, test ${called.host}:${port}.`,
     ),
     ...(untested ? [`Only the host's path was tested, because ${untested.reason.replace(/\.$/, '')}.`] : []),
     ...(from === undefined ? ['To test the settings of a specific container, add -from CONTAINER.'] : []),

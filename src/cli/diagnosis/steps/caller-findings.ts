@@ -102,7 +102,9 @@ export function limitWarnings(trace: CallTrace): readonly Explanation[] {
     dnsName,
     deadResolvers = [],
   } = trace;
-  const warnings: Explanation[] = deadResolvers.map((resolver) => ({ code: 'caller_resolver', ...resolver }));
+  // The dead resolver of a named caller is the cause of its failed lookup.
+  const ofOthers = from === undefined ? deadResolvers : [];
+  const warnings: Explanation[] = ofOthers.map((resolver) => ({ code: 'caller_resolver', ...resolver }));
   if (from === undefined && meaning.project !== undefined && meaning.projects.length > 1) {
     const cause = `The Compose projects ${formatList(meaning.projects)} each have the name ${called.host}. Only that of ${meaning.project} was tested.`;
     warnings.push({ code: 'short_name_ambiguous', cause, remedy: "Name the caller's container with -from." });

@@ -9,6 +9,7 @@ import type { ProbeRequest, ProbeResult } from '../probe/call-probe.ts';
 import { type ProbeEngine, probeInContainer } from '../probe/probe-container.ts';
 import type { ProbeSystem } from '../probe/system.ts';
 import { type Caller, describeContainer, listCallers, listNetworks, type LocalContainer } from './callers.ts';
+import { type LoggedError, readLoggedErrors } from './logged-errors.ts';
 
 /** The time limit of each use of Docker, in ms. In the probe, each silent resolver takes ten seconds. */
 const timeoutMs = 60_000;
@@ -40,6 +41,7 @@ export interface ContainerAccess {
   /** It is false in the container of an agent on a bridge, which has neither the host's sockets nor its path. */
   readonly isOnHostNetwork: boolean;
   readonly probe: (caller: Caller | undefined, request: ProbeRequest) => Promise<ProbeResult | Untested>;
+  readonly readErrors: (container: string) => Promise<readonly LoggedError[]>;
   readonly readSockets: (container: LocalContainer, port: number) => Promise<ListeningSockets>;
 }
 
@@ -101,6 +103,7 @@ export async function accessContainers(
             untested(messageOf(error)),
           ),
         ),
+      readErrors: (container) => readLoggedErrors(engine, container, system.clock.wallMs()),
       readSockets: ({ id }, port) => interruptible((abort) => readListeningSockets(engine, id, port, abort)),
     };
   } catch (error) {

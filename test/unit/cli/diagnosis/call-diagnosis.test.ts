@@ -1080,6 +1080,7 @@ test('a default bridge that has lost its address is named', async () => {
     callerSystem: { resolve: silent, query: silent },
   };
   await expectCause('', web, scene, 'caller_resolver', /ip address add 172\.17\.0\.1\/16 dev docker0/);
+  expect((await diagnose(web, scene)).findings).toHaveLength(1);
 });
 
 test('a server that rejects the connection with a message is quoted', async () => {
@@ -1089,6 +1090,18 @@ test('a server that rejects the connection with a message is quoted', async () =
 });
 
 describe('success', () => {
+  test("quotes the caller's recent errors once each, without passwords, and does not fail", async () => {
+    const lines = [
+      ['11:00:00', 'error: an old one'],
+      ['11:59:40', '[7] FATAL: too many clients for postgres://shop:hunter2@db'],
+      ['11:59:50', '[8] FATAL: too many clients for postgres://shop:hunter2@db'],
+      ['11:59:55', 'GET / 200'],
+    ].map(([time, text]) => ({ time: `2026-03-01T${time}Z`, text }));
+    const { output, hasFailed } = await diagnose(web, { engine: { logs: async () => ({ lines }) } });
+    expect(output).toMatch(/has logged errors.*\n {2}10 s ago {2}\[8\] FATAL: too many clients.*\n\n/);
+    expect([hasFailed, output.includes('hunter2')]).toEqual([false, false]);
+  });
+
   test('claims only the connection, and shows the greeting, the source address and both logs', async () => {
     const { output, details } = await diagnose(web, {
       callerSystem: { connect: async (endpoint) => ({ ...endpoint, result: 'connected', greeting: '-DENIED' }) },
