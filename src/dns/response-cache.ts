@@ -2,7 +2,7 @@
  * Caches encoded responses by their query (query-key.ts), so that a repeated query costs little more than sending. A
  * hit copies the response and fills in the query's ID, the letter case of its name and the current SOA serial. A
  * response is valid while its generation is current, that is, until the data it was built from changes
- * (lib/cache-generation.ts). The zone marks which responses are cacheable (response.ts).
+ * (base/lib/indexes/cache-generation.ts). The zone marks which responses are cacheable (response.ts).
  *
  * Clients balance load through the random order of records. For A and AAAA queries, each hit therefore selects random
  * addresses again. Other records differ in size or refer to each other, so the cache holds several complete responses

@@ -3,7 +3,7 @@ import { type DeployedContainer, type DeployedFault, isDeliberate, stateNotePref
 import type { HealthCheck } from '../../base/model/index.ts';
 import { type ContainerExplanation, isStateCheckId } from '../../host/registrator/index.ts';
 import { containerStateOf, hasNoResult, serviceMaintenanceIn } from '../../views/index.ts';
-import type { Ending } from './endings.ts';
+import { type Ending, settlingMs } from './endings.ts';
 
 /** Docker takes a shorter run for a failed start, and delays the next one, in ms. */
 const stableRunMs = 10_000;
@@ -61,9 +61,12 @@ export function assess(observation: Observation): DeployedContainer {
 }
 
 function faultOf(observation: Observation): DeployedFault | undefined {
-  const { container, checks, ending } = observation;
+  const { container, checks, ending, previous, nowMs } = observation;
   const { state, startError, deployment } = container;
   if (startError !== undefined) return 'start-failed';
+  // The exit is known a moment before Docker's restart is.
+  if (ending === 'finished' && deployment.restartsAlways && nowMs - deployment.exitedMs < settlingMs)
+    return previous?.fault;
   if (ending === 'finished') return deployment.mayComplete ? undefined : 'exited';
   if (ending !== undefined) return ending;
   if (state === 'created') return 'not-started';

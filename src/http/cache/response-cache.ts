@@ -1,6 +1,6 @@
 /**
  * Caches response bytes by the bytes of a GET, so that repeated requests skip the parser and the handler.
- * lib/cache-generation.ts decides how long an entry is valid. A response is cacheable only if its endpoint opts in and
+ * base/lib/indexes/cache-generation.ts decides how long an entry is valid. A response is cacheable only if its endpoint opts in and
  * the request uses only the query parameters listed below. The client's address is not part of the key.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';

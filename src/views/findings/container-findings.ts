@@ -1,5 +1,5 @@
 /** Finds the containers in a host's report that have failed, are not registered or are misconfigured. */
-import { suggestsNameLabel } from '../../base/lib/index.ts';
+import { type DeployedContainer, suggestsNameLabel } from '../../base/lib/index.ts';
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
@@ -36,21 +36,30 @@ export function containerFindings(report: ReceivedHostReport, nowMs: number): re
 /** Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. */
 export function exitFindings(report: Report, nowMs: number): readonly ContainerFinding[] {
   const { node, containers, exits, deployed = [] } = report;
-  const ofDeployed = deployed.flatMap((each) => {
-    const exit = exits.find(({ id }) => id === each.id);
-    const unstarted = each.fault === 'start-failed' ? containers.find(({ id }) => id === each.id) : undefined;
-    const finding = deployedFinding(node, each, exit, nowMs);
-    const startError = unstarted && startErrorFinding(node, unstarted);
-    if (finding !== undefined)
-      return startError ? { ...startError, services: finding.services, isDeployed: true as const } : finding;
-    return exit?.hasRestarted === true && hasCrashedRepeatedly(exit, nowMs)
-      ? repeatedCrashFinding(node, exit, nowMs)
-      : [];
+  const ofDeployed = deployed.flatMap((container) => {
+    const finding = findingOfDeployed(report, container, nowMs);
+    return finding === undefined ? [] : { ...finding, isDeployed: true as const };
   });
   const deployedIds = new Set(deployed.map(({ id }) => id));
   const isOther = ({ id }: { readonly id: string }): boolean => !deployedIds.has(id);
   const others = { node, containers: containers.filter(isOther), exits: exits.filter(isOther) };
   return [...ofDeployed, ...findingsOfExits(others, nowMs)];
+}
+
+function findingOfDeployed(
+  { node, containers, exits }: Report,
+  deployed: DeployedContainer,
+  nowMs: number,
+): ContainerFinding | undefined {
+  const exit = exits.find(({ id }) => id === deployed.id);
+  const finding = deployedFinding(node, deployed, exit, nowMs);
+  if (finding === undefined) {
+    const isRepeated = exit?.hasRestarted === true && hasCrashedRepeatedly(exit, nowMs);
+    return isRepeated ? repeatedCrashFinding(node, exit, nowMs) : undefined;
+  }
+  const container = containers.find(({ id }) => id === deployed.id);
+  const ofStart = container && startErrorFinding(node, container);
+  return ofStart ? { ...ofStart, services: finding.services } : finding;
 }
 
 const hasCrashedRepeatedly = ({ crashes = 0, at }: ContainerExit, nowMs: number): boolean =>

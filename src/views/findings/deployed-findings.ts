@@ -49,7 +49,6 @@ export function deployedFinding(
     container: name,
     services,
     label,
-    isDeployed: true,
     cause: `${subjectOf(node, name, [deployedNameOf(container)])} ${label}${detailsOf(container, exit, nowMs)}`,
     ...remedyOf(node, name, fault === 'restart-loop' && exit?.cause === 'out-of-memory' ? exit.cause : fault),
   };
@@ -67,12 +66,12 @@ function remedyOf(node: string, name: string, fault: DeployedFault): Pick<Contai
   switch (fault) {
     case 'unhealthy':
       return {
-        remedy: `Read the output of the check on ${node}:`,
-        command: docker("inspect --format '{{json .State.Health.Log}}'"),
+        remedy: `Read its logs and the output of the check on ${node}:`,
+        command: `${logsCommand(name)}; ${docker("inspect --format '{{json .State.Health.Log}}'")}`,
       };
     case 'process-limit':
       return {
-        remedy: `Raise the limit, or set "init: true" if it collects zombie processes. List its processes on ${node}:`,
+        remedy: `Raise the limit, or set "init: true" if it collects zombie processes. If it has fewer processes than the limit, the rest are threads or zombies. List them on ${node}:`,
         command: docker('top'),
       };
     case 'out-of-memory':

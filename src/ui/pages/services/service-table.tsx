@@ -23,6 +23,8 @@ export function ServiceTable(props: {
   const columns = hasApplications ? ['Hosts', 'Image or tags'] : ['Instances', 'Tags'];
   return (
     <HeldTable
+      // The reports arrive after the catalog, whose rows must not stay as removed ones under the pointer.
+      key={String(hasApplications)}
       kind={`services single-line${hasApplications ? ' applications' : ''}`}
       label="Services, sorted by health"
       head={namedCells('Service', 'Health', ...columns)}

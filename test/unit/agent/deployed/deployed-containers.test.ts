@@ -1,6 +1,12 @@
 // Tests which states of a deployed container raise a finding and a metric, from the engine's events onward.
 import { beforeEach, describe, expect, test } from 'vitest';
-import { datacenterFindings, reportedHostView, summarizeHost } from '../../../../src/views/index.ts';
+import {
+  datacenterFindings,
+  failingChecks,
+  reportedHostView,
+  serviceRows,
+  summarizeHost,
+} from '../../../../src/views/index.ts';
 import { DeployedHost } from './deployed-host.ts';
 
 const restarts = { restartPolicy: { Name: 'unless-stopped' } };
@@ -61,6 +67,7 @@ describe.each([
     }
     await host.settle(120_000);
     expect(host.gauges.get('failing shop app')).toBe(0);
+    expect(serviceRows([], failingChecks([]), [await host.report()])).toEqual([]);
   });
 
   test.each([0, 137, 143, 255])('is down after a reboot that has left the exit code %i', async (exitCode) => {
@@ -74,6 +81,13 @@ describe.each([
       expect(await host.findings()).toEqual(['critical container_down']);
     }
   });
+});
+
+test('a worker that ends with exit code 0 is down only if its restart does not follow', async () => {
+  host.engine.die(await host.deploy('worker', restarts), 0);
+  expect(await host.findings()).toEqual([]);
+  await host.settle(5_000);
+  expect(await host.findings()).toEqual(['critical container_down']);
 });
 
 test('a server that ends with exit code 0 is down', async () => {
