@@ -144,11 +144,18 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(before.join()).toMatch(/shop-migrate-1 .* exited[^]*shop-proxy-1 .* running[^]*shop-worker-1[^]*shop-db-1/);
   });
 
-  test('a failed migration stops the deployment before the web servers', async () => {
+  test('a failed migration stops the deployment before the web servers, and is reported until it is removed', async () => {
     const before = await containers('shop-web');
     const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; deploy/cluster.sh deploy ~/copy/compose.yaml`;
     await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
     expect(await containers('shop-web')).toEqual(before);
+
+    const [host] = deployment.hosts;
+    const isReported = async (): Promise<boolean> =>
+      /shop-migrate-1 .* crashed/.test(await type('deploy/cluster.sh cli doctor -cluster || true'));
+    await deployment.until('the finding of the failed migration', isReported);
+    await host.docker('rm', 'shop-migrate-1');
+    await deployment.until('the end of that finding', async () => !(await isReported()));
   });
 
   test('a missing external network stops the deployment before its first change', async () => {

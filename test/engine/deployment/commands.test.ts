@@ -27,12 +27,19 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
 
   afterAll(() => cluster?.close(), timeout);
 
+  // A request that arrives before the agent has joined fails and is logged, so none is sent until then.
   test('an ordinary start or restart of a client logs no error', async () => {
-    await cluster.hosts[1].docker('restart', 'portolan');
-    await pollCommand('the leader', () =>
-      cluster.hosts[1].sh('docker exec portolan portolan health -leader').catch(() => false as const),
-    );
-    expect((await cluster.hosts[1].sh('docker logs portolan 2>&1')).match(/.*\bERROR\b.*/g)).toBeNull();
+    const [, host] = cluster.hosts;
+    await host.sh(`docker stop portolan
+      find "$(docker volume inspect -f {{.Mountpoint}} portolan)" -mindepth 1 ! -name node-id -delete`);
+    for (const command of ['start', 'restart']) {
+      await host.docker(command, 'portolan');
+      const log = () =>
+        host.sh('docker logs --since "$(docker inspect -f {{.State.StartedAt}} portolan)" portolan 2>&1');
+      await pollCommand('the join', async () => (await log()).includes('Join cluster completed'));
+      await host.docker('exec', 'portolan', 'portolan', 'health', '-leader');
+      expect((await log()).match(/.*\bERROR\b.*/g)).toBeNull();
+    }
   });
 
   /** With a `container_name`, the second version is tried with `compose run`, which builds too. */
