@@ -49,7 +49,7 @@ describeWith('a proxy that remembers an address', requirements, ({ nginx, haprox
   test.each([
     ['nginx', nginx, '-p "$PWD" -c nginx.conf', '127.0.0.3'],
     ['HAProxy', haproxy, '-W -db -f haproxy.cfg', '127.0.0.3'],
-    ['HAProxy without a master process', haproxy, '-db -f haproxy.cfg', 'exit code 3'],
+    ['HAProxy without a master process', haproxy, '-db -f haproxy.cfg', 'it has no master process, exit code 3'],
   ])('%s looks the name up again, or needs a restart', { timeout: 90_000 }, async (_, program, options, result) => {
     expect(await reload(`'${program.path}' ${options} >&2`, program.env)).toBe(`127.0.0.2, 127.0.0.2, ${result}`);
   });
