@@ -165,8 +165,8 @@ function forwardFilter(node: string, attempt: Attempt, record: ProbeRecord, pack
 
 function lostReply(server: string, node: string, record: ProbeRecord): Location {
   return {
-    cause: `It is accepted by ${server}, and ${node} sees the reply, but the reply is lost on its way back to ${record.source}.${otherChains(record)}`,
-    remedy: `Check the return route, and that the firewalls on ${node} and on the way back accept the packets of established connections. Run this on ${node}:`,
+    cause: `It is accepted by ${server}, and ${node} sees the reply, but the reply does not arrive at ${record.source}.${otherChains(record)}`,
+    remedy: `Check the return route, and that the firewalls on ${node} and on that route accept the packets of established connections. Run this on ${node}:`,
     command: `ip route get ${shellQuote(record.source)}; ip rule; ${listRules}`,
   };
 }

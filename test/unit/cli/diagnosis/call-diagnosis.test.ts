@@ -526,7 +526,7 @@ describe('a failed connection', () => {
       web,
       recorded('timed out', { events: ['routed', 'sent', 'accepted'] }),
       'instance_unreachable',
-      /reply is lost on its way back/,
+      /sees the reply, but the reply does not arrive at/,
     ],
     [
       "a rule for this host's outgoing packets",
