@@ -26,7 +26,8 @@ export interface Choice extends Source {
 export function choicesOf(situation: Situation, placements: readonly Placement[]): readonly Choice[] {
   return sourcesOf(situation, placements).flatMap((source): Choice | readonly Choice[] => {
     const acquisition = acquisitionOf(situation, source);
-    const kept = keptImagesOf(situation, source);
+    const stores = keepingStoresOf(situation, source);
+    const kept = keptImagesOf(source, stores);
     if (kept[0] !== undefined) {
       const { host } = kept[0].site;
       const image = host.initialImages.get(kept[0].id) ?? host.initialImages.get(source.service.image);
@@ -34,8 +35,8 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
       return { ...source, acquisition: inquiry, acquirers: [host], kept, chosen: image && { host, image } };
     }
     if (acquisition === 'none') {
-      return independentPartsOf(situation, source).map((part) => {
-        const chosen = presentImageOf(part) ?? presentImageOf(source);
+      return independentPartsOf(situation, source, stores).map((part) => {
+        const chosen = presentImageOf({ ...part, sites: stores }) ?? presentImageOf(part) ?? presentImageOf(source);
         return { ...part, acquisition, acquirers: [], kept, chosen };
       });
     }
@@ -49,14 +50,14 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
 
 /**
  * The user has not asked for another image, so only the replicas of a service must agree, and the services of one build. A
- * store keeps what its host has.
+ * store keeps what its host has. The services that share its image get that now, or the next deployment would replace them.
  */
-function independentPartsOf({ project }: Situation, source: Source): readonly Source[] {
+function independentPartsOf({ project }: Situation, source: Source, keepingStores: readonly Site[]): readonly Source[] {
   const { service, sites } = source;
   const hasOwnImage = (site: Site): boolean =>
     site.containers.length > 0 && site.host.initialImages.has(service.image) && isStore(project, site);
   const hosts = source.hosts.filter((host) => !sites.some((site) => site.host === host && hasOwnImage(site)));
-  if (service.definition.build !== undefined) return [{ ...source, hosts }];
+  if (service.definition.build !== undefined || keepingStores.length > 0) return [{ ...source, hosts }];
   let parts: (readonly Site[])[] = [];
   for (const site of sites) {
     const related = parts.filter((part) =>
@@ -71,13 +72,17 @@ function independentPartsOf({ project }: Situation, source: Source): readonly So
   }));
 }
 
-function keptImagesOf(situation: Situation, { service, sites }: Source): readonly KeptImage[] {
+/** Returns the stores that keep an image once they have run it. */
+function keepingStoresOf(situation: Situation, { service, sites }: Source): readonly Site[] {
   const { request, project } = situation;
   const { build, pull_policy: policy } = service.definition;
   const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
   const isFixed = service.image.includes('@') || isImageId(service.image);
   if (!choosesImagesOnce(situation) || policy !== undefined || isRequested || isFixed) return [];
-  const stores = sites.filter((site) => isStore(project, site));
+  return sites.filter((site) => isStore(project, site));
+}
+
+function keptImagesOf({ service }: Source, stores: readonly Site[]): readonly KeptImage[] {
   const isRemoved = stores.every(({ containers }) => containers.length === 0);
   const kept = stores.flatMap((site) => {
     const { host, containers } = site;

@@ -190,6 +190,17 @@ describe('a store', () => {
     expect(imageSteps(moved)).toEqual(['copy_image b a app:2 running']);
   });
 
+  test.each(['never', 'missing'])('shares its image with its worker from the first deployment (--pull=%s)', (pull) => {
+    const sections = {
+      'completed images': '',
+      ...found('initial', 'a', { 'app:2': image('running') }),
+      ...found('initial', 'b', { 'app:2': image('other', { at: 1 }) }),
+    };
+    const repeated = { ...sampleWith({}, { web: { ...caller, image: 'web@sha256:1' }, worker: on('b') }), sections };
+    for (const sample of [{ ...repeated, running: {} }, repeated])
+      expect(imageSteps(sample, { pull })).toEqual(['copy_image b a app:2 running']);
+  });
+
   test('is also known by its port', () => {
     expect(imageSteps(sampleWith({ expose: [5432] }, { web: { ...caller, depends_on: {} } }))[0]).toMatch(
       /^keep_images/,
