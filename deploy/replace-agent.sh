@@ -12,7 +12,15 @@ fail() {
   echo "$*"
   exit 1
 }
-start() { docker compose up -d --force-recreate; }
+
+# Prints Compose's warnings and errors, but not its progress. Older versions have no option for that.
+start() {
+  status=0
+  output=$(docker compose up -d --force-recreate 2>&1) || status=$?
+  printf '%s\n' "$output" | grep -Ev '^ *((Container|Volume) [^ ]+ +(Creat|Recreat|Start)[a-z]* *)?$' || true
+  return "$status"
+}
+
 has_leader() { docker exec portolan portolan health -leader >/dev/null 2>&1; }
 
 await_leader() {

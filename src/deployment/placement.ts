@@ -1,6 +1,6 @@
 /** Decides on which hosts each service runs after the deployment. */
 import { isTrue, variablesOf } from '../host/registrator/index.ts';
-import { formatList } from '../views/index.ts';
+import { formatFullList, formatList } from '../views/index.ts';
 import { blockKey, namesIn } from './input/block.ts';
 import { isSharedSource } from './input/data-names.ts';
 import type { Container, Host } from './input/hosts.ts';
@@ -152,6 +152,23 @@ export function place(situation: Situation): readonly Placement[] {
   return [];
 }
 
+/** The services for which the same hosts are suggested get the same text, which is printed once. */
+function describeMissingHosts(situation: Situation, service: Service): string {
+  const suggestionFor = (each: Service): readonly Site[] => {
+    const sites = sitesOf(situation, each);
+    const occupied = sites.filter(({ containers }) => containers.length > 0);
+    return occupied.length > 0 ? occupied : sites.slice(0, 1);
+  };
+  const suggested = suggestionFor(service);
+  const line = hostsLine(suggested);
+  const names = [...situation.project.services.values()]
+    .filter((each) => each.replicas > 0 && namesIn(each.hosts).length === 0 && hostsLine(suggestionFor(each)) === line)
+    .map(({ name }) => name);
+  const [verb, target] = names.length === 1 ? ['has', 'the service'] : ['have', 'each of them'];
+  const defaults = `${blockKey}: { hosts: ${JSON.stringify(suggested.map(({ host }) => host.name).join(', '))} }`;
+  return `${formatFullList(names)} ${verb} no list of hosts. Add this line to ${target}:\n  ${line}\nOr give all services a default at the top of the file:\n  ${defaults}`;
+}
+
 function placeByFile(situation: Situation, service: Service): Placement {
   const sites = sitesOf(situation, service);
   const occupied = sites.filter(({ containers }) => containers.length > 0);
@@ -165,11 +182,7 @@ function placeByFile(situation: Situation, service: Service): Placement {
   }
   const names = namesIn(service.hosts);
   if (names.length === 0) {
-    const suggested = occupied.length > 0 ? occupied : sites.slice(0, 1);
-    const defaults = `${blockKey}: { hosts: ${JSON.stringify(suggested.map(({ host }) => host.name).join(', '))} }`;
-    situation.refusals.push(
-      `${service.name} has no list of hosts. Add this line to the service:\n  ${hostsLine(suggested)}\nOr give all services a default at the top of the file:\n  ${defaults}`,
-    );
+    situation.refusals.push(describeMissingHosts(situation, service));
     return unplaced;
   }
   const refusalCount = situation.refusals.length;

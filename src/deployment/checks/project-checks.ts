@@ -64,7 +64,10 @@ export function unknownHostsOf(
 /** `deploy` reports success for all hosts, so it must be able to examine them. */
 export function checkUnknownHosts(situation: Situation, placements: readonly Placement[]): void {
   const { request, project, warnings } = situation;
+  const isNew = placements.every(({ sites }) => sites.every(({ containers }) => containers.length === 0));
   for (const host of situation.unknownHosts) {
+    const isUnrelated = host.projects?.includes(project.name) === false && !hasProject(host, project.name);
+    if (isNew && isUnrelated && host.cause === 'failed') continue;
     const affected = placements.filter((each) => unknownHostsOf(situation, each).includes(host));
     const mayHaveOrphans =
       request.removal !== undefined && (host.cause !== 'unlisted' || hasProject(host, project.name));

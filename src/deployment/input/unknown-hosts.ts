@@ -7,6 +7,8 @@ export interface UnknownHost {
   readonly cause: 'unreachable' | 'skipped' | 'unlisted' | 'failed';
   /** The containers with services that the cluster knows there. It is undefined if nothing is known. */
   readonly containerNames?: readonly string[];
+  /** The deployed projects in its last report, including those without ports. It is undefined without a report. */
+  readonly projects?: readonly string[];
 }
 
 /** One entry of `portolan ps -cluster -format=json`. */
@@ -15,6 +17,7 @@ interface Member {
   readonly reportAgeMs: number | null;
   readonly rows: readonly { readonly container: string | null }[];
   readonly exits?: readonly { readonly container: string; readonly isRemoved: boolean }[];
+  readonly deployed?: readonly { readonly project: string }[];
 }
 
 /** Host names ignore case. A name may omit the SSH user, because administrators log in as different users. */
@@ -46,7 +49,9 @@ export function readUnknownHosts(report: Report): readonly UnknownHost[] {
     const cause = status === 'failed' ? 'failed' : 'unlisted';
     // A member that reports no containers, such as a Consul server, is not one of the Docker hosts.
     if (cause === 'unlisted' && member?.reportAgeMs === null && containerNames.length === 0) continue;
-    hosts.add({ name, cause, ...(member !== undefined && { containerNames }) });
+    const projects = (member?.deployed ?? []).map(({ project }) => project);
+    const hasReport = typeof member?.reportAgeMs === 'number';
+    hosts.add({ name, cause, ...(member !== undefined && { containerNames }), ...(hasReport && { projects }) });
   }
   return [...hosts];
 }

@@ -27,6 +27,14 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
         )?.[1],
     );
 
+  test("setup prints Compose's warnings, but not its progress", async () => {
+    fake.addHost(a);
+    fake.write('cluster/agent.env', 'MODE=warn');
+    const output = await succeeds(`setup ${a}`);
+    expect(output).toContain('Your kernel does not support');
+    expect(output).not.toContain('Container portolan Started');
+  });
+
   describe('the address of a new host', () => {
     const behindNat = { addresses: ['192.168.1.5'] };
     const withTunnel = { addresses: ['203.0.113.14', d], routes: { '10.0.0.*': d, '*': '203.0.113.14' } };

@@ -346,6 +346,16 @@ describe('the project and its hosts', () => {
     );
   });
 
+  test('services without hosts share one refusal, unless they already run elsewhere', () => {
+    const refusal = refusalOf({ services: { api: {}, db: {}, web: {} }, running: { b: [web] } });
+    expect(refusal.match(/.* no list of hosts|x-hosts: .*/g)).toEqual([
+      'api and db have no list of hosts',
+      'x-hosts: a',
+      'web has no list of hosts',
+      'x-hosts: b',
+    ]);
+  });
+
   test('a migration with a restart policy is refused', () => {
     const services = {
       web: { ...on('a'), ...needs('migrate', { condition: 'service_completed_successfully' }) },
@@ -372,6 +382,17 @@ describe('the project and its hosts', () => {
       const { refusal, warning } = plan({ ...sample, rollout });
       expect([refusal, warning !== '']).toEqual(['', isRefused]);
     }
+  });
+
+  test.each<[string, object, boolean]>([
+    ['has reported only other projects', { deployed: [{ project: 'blog' }] }, false],
+    ['has reported a worker of the project', { deployed: [{ project: 'shop' }] }, true],
+    ['has registered a container of the project', { rows: [{ container: 'shop-web-1' }] }, true],
+    ['has no report', { reportAgeMs: null }, true],
+  ])('the warning of a first deployment about a failed host that %s', (_, fields, isExpected) => {
+    const cluster = JSON.stringify([{ node: 'd', reportAgeMs: 1, rows: [], ...fields }]);
+    const { warning } = plan({ services: { web: on('a') }, sections: { 'unlisted d failed': '', cluster } });
+    expect(warning.includes('d has failed')).toBe(isExpected);
   });
 });
 
