@@ -161,6 +161,12 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
       expect(await inside('stock', 'wget', '-q', '-O', '-', `http://${service}.service.consul:${port}/`)).toBe(page);
     });
 
+    if (!isSecure)
+      test('ps suggests the address at which DNS listens', async () => {
+        await waitForOutput('stock passing', () => passing('stock'), one);
+        expect(await inside('client', 'portolan', 'ps')).toMatch(/Query: dig @172\.30\.8[67]\.2 /);
+      });
+
     test.each(servers)('%s lists exactly the expected services', async (server) => {
       const listed = await inside(server, program, 'catalog', 'services');
       expect(listed.split('\n').sort()).toEqual(['consul', 'shop', 'stock']);

@@ -2,7 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { ecsTaskEndpoint } from '../../base/interfaces/index.ts';
 import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
-import type { DeployedContainer } from '../../base/lib/index.ts';
+import { type DeployedContainer, inRange, splitHostPort } from '../../base/lib/index.ts';
 import type {
   AgentProblem,
   ContainerExit,
@@ -137,8 +137,7 @@ function describeEngineError(address: string, message: string): string {
 }
 
 /**
- * Returns the host and ports for the example `dig` and `curl` commands. The host comes from the address at which the
- * CLI reached the agent. The ports come from the agent's `DebugConfig`, in Portolan's or Consul's format.
+ * Returns the host and ports for the example `dig` and `curl` commands. The ports come from the agent's `DebugConfig`, in Portolan's or Consul's format.
  */
 function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>>): QueryTarget {
   const setting = (portolanKey: string, consulKey: string): unknown => debug[portolanKey] ?? debug[consulKey];
@@ -150,11 +149,18 @@ function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>
   const http = isSocket ? `localhost:${Number(setting('ports.http', 'HTTPPort') ?? 0)}` : url;
   const host = isSocket ? 'localhost' : new URL(url).hostname;
   return {
-    host,
+    host: dnsHostOf(host, debug['DNSAddrs']),
     dnsPort: Math.max(0, dnsPort),
     domain: typeof domain === 'string' ? domain.replace(/\.$/, '') : 'consul',
     http: http.replace('http://', ''),
   };
+}
+
+/** DNS usually listens where the CLI has reached the API, but `addresses.dns` can give a local agent another address. */
+function dnsHostOf(apiHost: string, listeners: unknown): string {
+  const isLocal = apiHost === 'localhost' || inRange(apiHost, 'loopback');
+  const first = Array.isArray(listeners) ? splitHostPort(String(listeners[0]).replace('tcp://', '')) : undefined;
+  return isLocal && first !== undefined && !inRange(first.host, 'unspecified') ? first.host : apiHost;
 }
 
 /** Formats a failed agent query, and names the required ACL rule if access was denied. */

@@ -1,6 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { drainReason } from '../../../src/base/lib/index.ts';
-import { sampleRoutes, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
+import {
+  sampleResponses,
+  sampleRoutes,
+  now,
+  type SampleContainer,
+  sampleContainers,
+  sampleEvents,
+} from './host-sample.ts';
 import {
   type FakeResponse,
   fakeAgent,
@@ -226,6 +233,16 @@ describe('untrusted text', () => {
     );
     expect(stdout).toContain('(○ 店舗     192.0.2.10');
     expect(stdout).toContain('(○ shop-b   192.0.2.10');
+  });
+
+  test.each([
+    ['tcp://172.30.86.2:53', '172.30.86.2'],
+    ['tcp://0.0.0.0:53', '127.0.0.1'],
+    ['tcp://[::]:53', '127.0.0.1'],
+  ])('if DNS listens on %s, the suggested dig command asks %s', async (listener, address) => {
+    const json = { ...sampleResponses([]).self, DebugConfig: { DNSPort: 53, DNSAddrs: [listener] } };
+    const { stdout } = await ps({ ...sample, 'GET /v1/agent/self': { json } });
+    expect(stdout).toContain(`Query: dig @${address} web.service.consul SRV`);
   });
 
   test('a service name that is unsafe for DNS or a shell is URL-escaped in the suggested curl command', async () => {
