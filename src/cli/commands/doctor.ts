@@ -170,7 +170,8 @@ export const doctor = command({
     const failure = failureOf(findings, endpoint);
     const fullReport = { ...report, agent: { endpoint, state }, problems, warnings, virtualAddresses };
     const sections = { 'Virtual addresses': describeVirtualAddresses(virtualAddresses).map(printable) };
-    io.stdout.write(formatDoctor(fullReport, { color, format, failure, sections }));
+    const problemCount = problems.filter(isFailure).length;
+    io.stdout.write(formatDoctor(fullReport, { color, format, failure, problemCount, sections }));
     return failure === undefined ? 0 : 1;
   },
 });
@@ -185,9 +186,11 @@ async function examineResolvers(
   return await findDeadResolversOf(nodeSystem, engine, container.inContainer ? dns.nameservers : []);
 }
 
+const isFailure = ({ code }: { readonly code: string }): boolean => problemKindOf(code)?.isAdvisory !== true;
+
 function failureOf({ state, problems }: AgentFindings, endpoint: string): string | undefined {
   if (state === 'unreachable') return `No agent responds at ${endpoint}.`;
-  const failing = problems.filter(({ code }) => problemKindOf(code)?.isAdvisory !== true).length;
+  const failing = problems.filter(isFailure).length;
   const found = `${count(failing, 'problem')} found`;
   if (state === 'read') return failing === 0 ? undefined : `${found}.`;
   return `${failing === 0 ? 'The' : `${found}, and the`} agent at ${endpoint} cannot be read.`;
@@ -197,7 +200,9 @@ function agentWarnings(findings: AgentFindings): DoctorReport['warnings'] {
   const { problems, error, hasProblemList, members } = findings;
   const failedHosts = members.filter(({ Status }) => Status === memberStatus.failed).map(({ Name }) => Name);
   return [
-    ...problems.map((problem) => ({ text: `${problemHeading(problem)}. ${problem.cause}`, fix: problem.remedy })),
+    ...problems
+      .toSorted((a, b) => Number(isFailure(b)) - Number(isFailure(a)))
+      .map((problem) => ({ text: `${problemHeading(problem)}. ${problem.cause}`, fix: problem.remedy })),
     ...(error === undefined
       ? []
       : [{ text: `the agent's problems cannot be read: ${error.message}`, fix: fixForReadError(findings) }]),

@@ -299,6 +299,8 @@ export function formatDoctor(
     readonly format: 'table' | 'json';
     /** The verdict if the agent has a problem or could not be examined. */
     readonly failure?: string | undefined;
+    /** The number of the report's first warnings that the verdict counts as problems. */
+    readonly problemCount?: number;
     /** Additional lines for the table format, by their title. */
     readonly sections?: Readonly<Record<string, readonly string[]>>;
   },
@@ -318,7 +320,11 @@ export function formatDoctor(
   const blocks: string[][] = [
     [
       paint(options.failure !== undefined ? '31' : warnings.length > 0 ? '33' : '32', verdict),
-      ...warnings.flatMap(({ text, fix }) => [`  ${paint('33', '!')} ${text}`, `      fix: ${fix}`]),
+      ...warnings.flatMap(({ text, fix }, index) => [
+        ...(index > 0 && index === options.problemCount ? [paint('33', 'Warnings:')] : []),
+        `  ${paint('33', '!')} ${text}`,
+        `      fix: ${fix}`,
+      ]),
     ],
   ];
 

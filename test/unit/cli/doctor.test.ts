@@ -140,6 +140,11 @@ test.each([
   expect(stdout).toContain(text);
 });
 
+test('a heading separates the warnings from the problems that the verdict counts', async () => {
+  const { stdout } = await doctor({ members: { json: [server(1), server(2)] } });
+  expect(stdout).toMatch(/^1 problem found\.\n {2}! .*voters.*\n +fix: .*\nWarnings:\n {2}! /);
+});
+
 test('servers that ACLs hide are not reported as missing', async () => {
   const members: FakeResponse = (_, response) =>
     void response.writeHead(200, { 'X-Consul-Results-Filtered-By-ACLs': 'true' }).end(JSON.stringify([server(1)]));
