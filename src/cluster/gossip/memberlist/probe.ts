@@ -29,6 +29,8 @@ import { featureVersion } from './wire/versions.ts';
  * The maximum number of concurrent indirect probes for other members. Further requests get neither an ack nor a nack.
  */
 const relaysMax = 1_024;
+/** The time between two warnings about one member, in ms. A blocked UDP port would otherwise cause one for each probe. */
+const udpWarningIntervalMs = 300_000;
 
 export interface ProberDeps {
   readonly profile: MemberlistProfile;
@@ -58,6 +60,7 @@ export interface ProberDeps {
 export class Prober {
   readonly #deps: ProberDeps;
   readonly #ticker: Ticker;
+  readonly #udpWarningTimesMs = new WeakMap<MemberRecord, number>();
   #timers: Timer[] = [];
   #sequence: number | undefined;
   /** Whether a tick was skipped because a slow probe was still running. */
@@ -138,9 +141,7 @@ export class Prober {
       }),
       afterWithStallGrace(clock, deadlineMs, () => {
         if (streamAcked) {
-          logger.warn('connected over TCP, but UDP probes failed: the network may be dropping UDP packets', {
-            node: target.name,
-          });
+          this.#warnOfLostUdp(record);
           this.#finish(-1);
           return;
         }
@@ -164,6 +165,16 @@ export class Prober {
     });
     const crc = target.protocol.max >= featureVersion.crc;
     this.#deps.sendWithoutGossip(endpoint, [message, accusation], { crc });
+  }
+
+  #warnOfLostUdp(record: MemberRecord): void {
+    const { clock, logger } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - (this.#udpWarningTimesMs.get(record) ?? -Infinity) < udpWarningIntervalMs) return;
+    this.#udpWarningTimesMs.set(record, nowMs);
+    logger.warn('connected over TCP, but UDP probes failed: the network may be dropping UDP packets', {
+      node: record.member.name,
+    });
   }
 
   /**

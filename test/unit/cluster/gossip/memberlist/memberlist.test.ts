@@ -267,7 +267,10 @@ describe('failure detection', () => {
     pool.network.setLink(b.address, a.address, dead);
     await pool.clock.advance(30_000);
     expect(pool.isConverged()).toBe(true);
-    expect(a.log.join('\n')).toContain('UDP probes failed');
+    const warnings = () => a.log.filter((line) => line.includes('UDP probes failed'));
+    expect(warnings()).toHaveLength(1);
+    await pool.clock.advance(300_000);
+    expect(warnings()).toHaveLength(2);
   });
 
   test('failure detection treats a suspect message with a later incarnation as a new suspicion', async () => {
