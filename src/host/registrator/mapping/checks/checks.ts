@@ -363,11 +363,17 @@ function buildCheck(
   }
 }
 
+/** Matches `["CMD", …]` and `CMD-SHELL …`, but not a shell's test command, such as `[ "$A" = 1 ]`. */
+const healthcheckSyntax = /^\s*(?:\[["']|\[\s*["']?CMD(?:-SHELL)?["']?\s*,|CMD(?:-SHELL)?\s)/;
+
 /**
  * Builds the command to run in the container. It uses a shell if the SHELL option or the command's syntax requires one.
  */
 function commandOf(variable: Variable, shell: Variable | undefined, subject: CheckSubject): readonly string[] {
   const command = placeholders(variable, subject);
+  if (healthcheckSyntax.test(command)) {
+    throw new CheckError(`${variable.source}: write only the command, without the list or the CMD of a healthcheck`);
+  }
   const shellPath =
     shell === undefined ? (needsShell(command) ? '/bin/sh' : '') : isTrue(shell.value) ? shell.value : '';
   if (shellPath !== '') return [/^(?:true|1|yes|on)$/i.test(shellPath) ? '/bin/sh' : shellPath, '-c', command];

@@ -79,6 +79,17 @@ describe('checks', () => {
     },
   );
 
+  test.each(['["CMD-SHELL", "redis-cli ping"]', '[ CMD, redis-cli, ping ]', '["redis-cli"]', 'CMD redis-cli ping'])(
+    "a healthcheck's syntax gets an explanation: %s",
+    (command) => {
+      expect(mapped([`DOCKER=${command}`]).services[0]?.managed).toMatchObject([
+        { status: 'critical', output: expect.stringContaining('write only the command') },
+      ]);
+    },
+  );
+  test("a shell's test command is not mistaken for a list", () => {
+    expect(checks(['DOCKER=[ "$ROLE" = a ]'])[0]?.scriptArgs).toEqual(['/bin/sh', '-c', '[ "$ROLE" = a ]']);
+  });
   test('check options without a check kind create no check', () => {
     expect(checks(['INTERVAL=1s', 'TIMEOUT=1s', 'INITIAL_STATUS=passing'])).toEqual([]);
   });
