@@ -77,13 +77,13 @@ function installPackages() {
   writeFileSync(stamp, lockHash);
 }
 
-// An installed package, which has no lock file, gives the image the bundle that its own command runs. Its modification
+// An installed package, which has no lock file, keeps the bundle that its own command runs. Its modification
 // times only show the order in which npm unpacked the files.
 const isBuiltPackage = existsSync(bundle) && !existsSync(join(root, 'package-lock.json'));
 if (process.argv.includes('--bundle') && isBuiltPackage) process.exit(0);
 
 // Without a flag, the script only installs the packages. With --build, it also builds the bundle. --bundle (used for
-// the image) is like --build, but skips the installation if the bundle is up to date.
+// the image and by `npm start`) is like --build, but skips the installation if the bundle is up to date.
 if (!process.argv.includes('--bundle') || !bundleIsFresh()) installPackages();
 if (process.argv.includes('--build') || process.argv.includes('--bundle')) {
   if (bundleIsFresh()) updateManual();

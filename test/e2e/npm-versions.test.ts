@@ -60,8 +60,10 @@ describe.each(majors)('npm %i', { timeout }, (major) => {
       mv ../built/portolan-*.tgz .
       export npm_config_cache="$PWD/empty-cache" npm_config_offline=true
       ${documented('--offline')}
-      node lib/node_modules/portolan/deploy/build/setup.mjs --bundle`,
+      node lib/node_modules/portolan/deploy/build/setup.mjs --bundle
+      cd lib/node_modules/portolan && npm start -- -h 2>&1`,
     );
+    expect(output).toContain('Usage: portolan agent');
     expect(output).toMatch(/^Portolan v\d/m);
   });
 
