@@ -11,6 +11,8 @@ import { Machine, Switch } from './production/machine.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const timeout = 300_000;
+/** The agent reports missing probes after 20 to 25 s by design. This limit, in ms, only detects a hang. */
+const detectionMsMax = 90_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 /** The addresses that the page uses. */
@@ -102,10 +104,10 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     { tags: 'release' },
     async () => {
       await startOther('-server -bootstrap-expect=1');
-      await machine.sh(documented.replaceAll(`${hostAddress}:`, ''));
+      await machine.sh(withoutSecret.replaceAll(`${hostAddress}:`, ''));
       const hasProblem = async (): Promise<boolean> =>
         (await askOther('internal/ui/hosts')).includes('address_unreachable');
-      await pollCommand('the problem in the host report', hasProblem);
+      await pollCommand('the problem in the host report', hasProblem, detectionMsMax);
       const local = await machine.sh('docker exec portolan portolan doctor -metadata=never || echo "code $?"');
       const remote = await lan.sh(
         `${process.execPath} ${repository}/dist/portolan.js doctor -cluster || echo "code $?"`,
