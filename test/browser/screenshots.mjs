@@ -14,6 +14,8 @@ if (process.env.PORTOLAN_TEST_BUNDLE === undefined) {
   spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], options);
 }
 const script = join(root, 'test/browser/screenshots.ts');
-const command = ['--net', '--map-root-user', process.execPath, script, ...process.argv.slice(2)];
+// In a user namespace, newer kernels refuse the rules for private ports, and each page then shows that problem.
+const user = process.getuid() === 0 ? [] : ['--map-root-user'];
+const command = ['--net', ...user, process.execPath, script, ...process.argv.slice(2)];
 const env = { PORTOLAN_TEST_BUNDLE: join(root, 'dist', 'portolan.js'), ...process.env };
 process.exit(spawnSync('unshare', command, { ...options, env }).status ?? 1);

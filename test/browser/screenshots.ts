@@ -4,6 +4,8 @@ import { Resolver } from 'node:dns/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { deployedLabels } from '../helpers/components/deployed-labels.ts';
+import { type StackContainer, stackContainers } from './stack/containers.ts';
 import { Stack, useStackToken } from './stack/stack.ts';
 import { openBrowser } from './support.ts';
 
@@ -43,6 +45,15 @@ const settleMs = 700;
 const reportMs = 2_000;
 /** Debian has no dedicated `system-ui` font. Inter is similar to the fonts of other systems. */
 const fontStyle = ':root { --sans: Inter, system-ui, sans-serif }';
+
+/** Gives a Compose container the labels of `portolan deploy`, so that the first page groups it by its application. */
+function asDeployed(container: StackContainer): StackContainer {
+  const { 'com.docker.compose.project': project, 'com.docker.compose.service': service } = container.labels;
+  if (project === undefined || service === undefined) return container;
+  // A deployed worker needs no port, and therefore no name.
+  const own = container.published === null ? {} : container.labels;
+  return { ...container, labels: { ...own, ...deployedLabels(project, service) } };
+}
 
 async function newPage(browser: Browser, options: BrowserContextOptions): Promise<Page> {
   const page = await browser.newPage({ ...options, bypassCSP: true });
@@ -87,7 +98,7 @@ async function capturePages(browser: Browser, stack: Stack, folder: string, targ
 execFileSync('ip', ['link', 'set', 'lo', 'up']);
 for (const address of addresses) execFileSync('ip', ['address', 'add', `${address}/32`, 'dev', 'lo']);
 const [folder, ...paths] = process.argv.slice(2);
-const stack = await Stack.start(addresses);
+const stack = await Stack.start(addresses, stackContainers.map(asDeployed));
 try {
   // A name gets its virtual address at its first lookup.
   const resolver = new Resolver();

@@ -44,11 +44,11 @@ export class Stack {
    * @param addresses Three addresses for the agents. The process must have its own network namespace, so that the
    * standard ports are free.
    */
-  static async start(addresses?: readonly string[]): Promise<Stack> {
+  static async start(addresses?: readonly string[], containers = stackContainers): Promise<Stack> {
     const stack = new Stack(addresses !== undefined);
     try {
       await stack.#startAgents(addresses ?? ['127.0.0.11', '127.0.0.12', '127.0.0.13']);
-      for (const container of stackContainers) await stack.run(container);
+      for (const container of containers) await stack.run(container);
       await stack.#waitForChecks();
     } catch (error) {
       await stack.close();
