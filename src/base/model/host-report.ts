@@ -40,6 +40,7 @@ export interface ReportedContainer {
   readonly notes: readonly string[];
   readonly warnings?: readonly string[];
   readonly requestedNames?: readonly string[];
+  /** Why Docker could not start the container. */
   readonly startError?: string;
 }
 

@@ -457,11 +457,11 @@ const sections = {
     '/v1/internal/ui/summary': {
       GET: [
         filteredBy(['node:read', 'service:read', 'agent:read'], 'each instance; containers need agent:read'),
-        'Returns a [summary](#catalog-summary) of all services and nodes.',
+        'Returns a [summary](#endpoints-of-the-web-ui) of all services and nodes.',
       ],
     },
     '/v1/internal/ui/hosts': {
-      GET: [rpc['Internal.HostReports'], 'Returns the [report of each host](#host-reports).'],
+      GET: [rpc['Internal.HostReports'], 'Returns the [report of each host](#endpoints-of-the-web-ui).'],
     },
     '/v1/internal/ui/probe-record': {
       GET: [
@@ -472,13 +472,13 @@ const sections = {
     '/v1/internal/ui/listeners': {
       GET: [
         requires('agent:read', 'the node'),
-        "Returns the [listening sockets](#listening-sockets) of a service's container.",
+        "Returns the [listening sockets](#endpoints-of-the-web-ui) of a service's container.",
       ],
     },
     '/v1/internal/ui/datacenters': {
       GET: [
         filteredBy(['node:read', 'service:read'], 'the servers; the names and leaders of datacenters are public'),
-        'Returns the [status of each datacenter](#datacenter-status).',
+        'Returns the [status of each datacenter](#endpoints-of-the-web-ui).',
       ],
     },
   },

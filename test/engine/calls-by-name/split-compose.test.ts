@@ -15,6 +15,11 @@ import { currentRelease } from './releases.ts';
 const timeout = 600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 const guide = readFileSync(join(repository, 'docs/guides/split-compose.md'), 'utf8');
+const composeFiles = {
+  shop: /^```yaml\n(name: shop\n[^]*?)^```$/m.exec(guide)![1]!,
+  etcd: readFileSync(join(repository, 'compose/stores/etcd.yaml'), 'utf8'),
+  cache: readFileSync(join(repository, 'compose/stores/redis-sentinel.yaml'), 'utf8'),
+};
 const postgres = `/usr/lib/postgresql/${skipReason === undefined ? readdirSync('/usr/lib/postgresql')[0] : ''}/bin`;
 const programs = [...withPrograms.slice(0, -1), 'busybox'];
 const volumes = withPrograms.flatMap((option) => /^--volume=(.+)/.exec(option)?.[1] ?? []);
@@ -106,7 +111,7 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     const release = await currentRelease();
     cluster = await ComposeCluster.create([hostKinds.ufw, hostKinds.oldDockerWithLegacyIptables, hostKinds.plain]);
     [a, b, c] = cluster.hosts;
-    for (const [, text = '', project = ''] of guide.matchAll(/^```yaml\n(name: (\w+)\n[^]*?)^```$/gm)) {
+    for (const [project, text] of Object.entries(composeFiles)) {
       const common = { image: 'busybox', volumes, stop_signal: 'SIGKILL', restart: 'unless-stopped' };
       // cluster.sh would derive the resolver. The project shop gets it from the guide's settings below.
       const defaults = project === 'shop' ? common : { ...common, dns: '172.17.0.1' };

@@ -1,24 +1,19 @@
 /**
- * Reads program versions and ACL policies from docs/reference/compatibility.md, so that the suite tests exactly what is
- * documented.
+ * Reads program versions from docs/reference/compatibility.md, and the ACL policies that it links, so that the suite
+ * tests exactly what is documented.
  */
 import { readFileSync } from 'node:fs';
 
 const path = 'docs/reference/compatibility.md';
 const page = readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 
-/** Returns the rules of the code block whose first line is the comment `# NAME.hcl`. */
 export function documentedPolicy(name: string): string {
-  return capture(new RegExp(`^# ${name}\\.hcl\\n([^]*?)^\`\`\`$`, 'm'), `policy ${name}.hcl`);
+  return readFileSync(new URL(`../../../deploy/policies/${name}.hcl`, import.meta.url), 'utf8');
 }
 
 /** Returns the version in the table row of a program. */
 export function documentedVersion(program: string): string {
-  return capture(new RegExp(`^\\| \\[${program}\\]\\(#[\\w-]+\\) \\| ([\\d.]+) \\|`, 'm'), `version of ${program}`);
-}
-
-function capture(pattern: RegExp, what: string): string {
-  const found = pattern.exec(page)?.[1];
-  if (found === undefined) throw new Error(`${path} has no ${what}`);
+  const found = new RegExp(`^\\| \\[${program}\\]\\(\\S+\\) \\| ([\\d.]+) \\|`, 'm').exec(page)?.[1];
+  if (found === undefined) throw new Error(`${path} has no version of ${program}`);
   return found;
 }

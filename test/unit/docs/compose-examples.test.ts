@@ -24,6 +24,7 @@ function filesOf(page: string): PrintedFile[] {
     .replaceAll('10.0.0.11', 'a')
     .replaceAll('10.0.0.12', 'b')
     .replaceAll('10.0.0.13', 'c');
+  if (page.endsWith('.yaml')) return [parse(text, { merge: true }) as PrintedFile];
   return [...text.matchAll(/^```yaml\n(name: [^]*?)^```$/gm)].map(
     ([, code = '']) => parse(code, { merge: true }) as PrintedFile,
   );
@@ -44,8 +45,8 @@ function resolved({ command, healthcheck, volumes = [], ...others }: PrintedServ
 const examples = [
   { page: 'README.md', name: 'shop', containers: 3 },
   { page: 'docs/guides/split-compose.md', name: 'shop', containers: 5 },
-  { page: 'docs/guides/split-compose.md', name: 'etcd', containers: 3 },
-  { page: 'docs/guides/split-compose.md', name: 'cache', containers: 5 },
+  { page: 'compose/stores/etcd.yaml', name: 'etcd', containers: 3 },
+  { page: 'compose/stores/redis-sentinel.yaml', name: 'cache', containers: 5 },
 ];
 
 test.each(examples)('the planner accepts the project $name of $page', ({ page, name, containers }) => {

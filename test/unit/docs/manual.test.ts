@@ -126,11 +126,6 @@ const values = new Set([
   'deploy.update_config',
   'pull_policy',
   'service_completed_successfully',
-  // These are chains of the nftables table.
-  'translate_received',
-  'write_tag',
-  'cluster_port',
-  'verify_container',
 ]);
 
 test('the troubleshooting page explains every finding', () => {

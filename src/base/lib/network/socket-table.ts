@@ -26,6 +26,7 @@ export interface Listener {
 }
 
 export interface ListeningSockets {
+  /** Those on the service's port come first. */
   readonly listeners: readonly Listener[];
   /** The length of the port's accept queue. It is absent if that is empty, or if the agent does not report it. */
   readonly waiting?: number;

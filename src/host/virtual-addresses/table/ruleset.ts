@@ -1,6 +1,13 @@
 /**
  * The agent's nftables table. Its rules change only with the {@link Layout}. Names, targets and hosts are elements of its
- * sets, so one change costs the same with any number of names. docs/architecture.md follows a packet through the chains.
+ * sets, so one change costs the same with any number of names.
+ *
+ * On the caller's host, a SYN to db.virtual.consul:5432 passes the chains translate_received, pick, draw, trial and
+ * translate, which send it to a cluster port such as 10.0.0.12:58211. On that host, cluster_port translates it to the
+ * container, such as 172.18.0.2:5432. For an instance on the caller's host, the target is the container itself.
+ *
+ * verify_container recognizes a container by its hardware address, and before Docker 28 also by its bridge port. It misses
+ * a container that stops before that port is found.
  */
 import { type ProbeEvent, probeEvents, probeSourcePorts } from '../../../base/lib/index.ts';
 import { sentinelBytes } from './sentinel.ts';
