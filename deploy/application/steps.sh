@@ -6,6 +6,8 @@ attempt_s_min=2
 attempt_s_max=64
 # The time that the agent's checks get after a healthcheck has taken longer than the default timeout, in seconds.
 after_start_s=30
+# The time after which a wait prints its reason once, in seconds. Most containers are ready before.
+wait_notice_s=20
 
 # The service and the host that the steps work on, and the one-off container that tries its new version.
 host='' service='' trial=''
@@ -23,6 +25,9 @@ begun_s=''
 
 state_format='{{.Name}} is {{.State.Status}}{{if not .State.Running}} with code {{.State.ExitCode}}{{end}}'
 state_format+=', {{.RestartCount}} restarts{{with index .State "Health"}}, {{.Status}}{{end}}'
+# Prints the last output of a failing healthcheck.
+# shellcheck disable=SC2016
+health_format='{{with index .State "Health"}}{{$output := ""}}{{range .Log}}{{$output = .Output}}{{end}}{{if ne .Status "healthy"}}{{$output}}{{end}}{{end}}'
 
 # SIGKILL ends only the process that the user has started, which is this script or the installed command.
 stop_if_interrupted() {
@@ -132,7 +137,7 @@ step_drain() {
   drained="$1 ${*:3}"
   output=$(agent "$1" deploy drain "-min-healthy=$2" "-wait=${drain_wait_s}s" "${@:3}" 2>&1) || true
   case $output in
-    *'Refusing to drain'*) say "$1: no other instance is healthy, so nothing is drained" ;;
+    *'Refusing to drain'*) say "$1: no other instance is healthy, so there is no drain of ${*:3}" ;;
     *"Drained $3"*) echo "$output" ;;
     *) die "$output" ;;
   esac
@@ -147,8 +152,16 @@ step_await() {
   new=$(new_containers)
   [ -n "$new" ] || die "$service has no new container on $host"
   if await_condition "$@" $new; then return; fi
-  for name in $new; do on "$host" logs --tail=20 "$name" || true; done
+  for name in $new; do print_evidence "$name"; done
   exit 1
+}
+
+# A failed container is removed, so nobody could inspect it later. Usage: print_evidence CONTAINER
+print_evidence() {
+  local output
+  output=$(on "$host" inspect --format "$health_format" "$1") || true
+  [ -z "$output" ] || echo "The healthcheck of $1 printed: $output"
+  on "$host" logs --tail=20 "$1" || true
 }
 
 # Usage: step_await_previous HOST CONDITION CONTAINER...
@@ -157,12 +170,12 @@ step_await_previous() { host=$1 await_condition "$2" 0 "${@:3}" || exit 1; }
 # Usage: await_condition CONDITION STABLE_SECONDS CONTAINER...
 await_condition() {
   local condition=$1 stable_s=$2 states previous='' since asked reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
-  local start_s=$SECONDS
+  local start_s=$SECONDS has_notice=''
   shift 2
   while stop_if_interrupted; do
     # Only the time between two inspections counts as stable. A container can crash while a slow agent is asked.
     asked=$SECONDS
-    states=$(on "$host" inspect --format "$state_format" "$@") || return
+    states=$(on "$host" inspect --format "$state_format" "$@" | sed 's|^/||') || return
     [ "$states" = "$previous" ] || since=$SECONDS previous=$states
     reason=$states
     if [[ $condition == *completed ]] && all_match 'is exited with code 0' "$states"; then
@@ -194,6 +207,10 @@ await_condition() {
     if [[ $condition != completed || $states != *', 0 restarts'* ]] && [ "$SECONDS" -ge "$deadline" ]; then
       reason="Timed out after ${timeout_s}s (PORTOLAN_TIMEOUT): $reason"
       break
+    fi
+    if [ -z "$has_notice" ] && [ $((SECONDS - start_s)) -ge "$wait_notice_s" ]; then
+      say "$host: still waiting: $reason"
+      has_notice=1
     fi
     sleep 0.5
   done
@@ -248,7 +265,7 @@ recover() {
   else
     say "The previous containers of $service were started on ${kept%% *}, but they do not work."
   fi
-  die "the $command stopped at $host. The rows of the plan before $service on that host are complete."
+  die "the $command stopped at $host. Any rows of the plan before $service on that host are complete."
 }
 
 # Runs the steps in their own process group, and with their output in a file. Neither Ctrl-C nor a closed terminal or

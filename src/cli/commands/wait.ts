@@ -1,5 +1,7 @@
 import type { AgentClient } from '../../api-client/index.ts';
 import { formatGoDurationMs } from '../../base/codec/index.ts';
+import { readServiceMeta } from '../../base/lib/index.ts';
+import type { NodeService } from '../../base/model/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { isStateCheckId } from '../../host/registrator/index.ts';
 import { count, summarizeOutput } from '../../views/index.ts';
@@ -94,9 +96,21 @@ async function containerObstacle(
     const own = instances.find(({ Service }) => Service.ID === ID && containerOf(Service).startsWith(id));
     if (own === undefined) return `the catalog does not list ${ID}, or the ACL token cannot read its node`;
     const obstacle = instanceObstacle(own);
-    if (obstacle !== undefined) return obstacle;
+    if (obstacle !== undefined) return `${obstacle}${unusedPortHint(obstacle, own.Service, services)}`;
   }
   return undefined;
+}
+
+/** Nothing may listen on one of several ports, such as that of a debugger. */
+function unusedPortHint(
+  obstacle: string,
+  failing: Pick<NodeService, 'Meta'>,
+  all: readonly Pick<NodeService, 'Meta'>[],
+): string {
+  const [port, ...ports] = [failing, ...all].map(({ Meta }) => readServiceMeta(Meta).containerPort);
+  const other = ports.find((each) => each !== port && each !== 0);
+  if (other === undefined || !/connection (?:refused|reset)/.test(obstacle)) return '';
+  return `. If port ${port} is unused, name another one in the check's label, as in SERVICE_${other}_CHECK_HTTP.`;
 }
 
 function instanceObstacle({ Node, Service, Checks }: HealthEntry): string | undefined {

@@ -74,6 +74,8 @@ export class FakeHost {
           .flatMap(({ name, isOneOff }) => (isOneOff && !args.includes('--quiet') ? [] : `${name}\n`))
           .join('');
       case 'inspect':
+        // These containers have no healthcheck.
+        if (args[1]!.includes('.Log')) return '';
         return named
           .map((each) =>
             args[1]!.startsWith('{"')

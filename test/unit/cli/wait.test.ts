@@ -48,3 +48,29 @@ test.each([
   agent = await fakeAgent({});
   expect(await agent.run(['wait', ...args])).toMatchObject({ exit: 1, stderr: expect.stringContaining(message) });
 });
+
+test.each([
+  [[80, 9229], true],
+  [[9229], false],
+])('for a refused check of a container with the ports %j, the hint about its label is %s', async (ports, hasHint) => {
+  const id = 'a'.repeat(64);
+  const services = ports.map((port) => ({
+    ID: `db:${port}`,
+    Service: 'db',
+    Meta: { 'portolan-engine': 'E', 'portolan-container': id, 'portolan-port': `${port}/tcp` },
+  }));
+  const refused = { CheckID: 'c', Name: 'HTTP', Status: 'critical', Output: 'connect: connection refused' };
+  const json = services.map((Service) => ({
+    Node: { Node: 'a' },
+    Service,
+    Checks: Service.ID === 'db:80' ? [] : [refused],
+  }));
+  agent = await fakeAgent({
+    'GET /v1/agent/services': { json: Object.fromEntries(services.map((each) => [each.ID, each])) },
+    [`GET /v1/agent/registrator/${id}`]: { status: 404, text: '' },
+    'GET /v1/health/service/db': { json },
+  });
+  const { stderr } = await agent.run(['wait', '-timeout=0s', `-container=${id}`]);
+  expect(stderr).toContain('connection refused');
+  expect(/If port 9229 is unused.*SERVICE_80_CHECK_HTTP/.test(stderr)).toBe(hasHint);
+});

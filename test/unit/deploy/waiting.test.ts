@@ -20,3 +20,23 @@ test.each([
     if await_condition registered 0 web; then echo passed at $SECONDS; else echo failed at $SECONDS; fi`);
   expect(output.at(-1)).toBe(result);
 });
+
+test("a long wait prints its reason once, and a failure prints the healthcheck's output and the log", () => {
+  const output = runFunctions(`unset SECONDS; SECONDS=0 host=a
+    sleep() { SECONDS=$((SECONDS + 10)); }
+    on() {
+      case $* in
+        *' ps '*) echo web ;;
+        *' logs '*) echo listening ;;
+        *.Log*) echo 'curl: not found' ;;
+        *) echo '/web is running, 0 restarts, unhealthy' ;;
+      esac
+    }
+    project=shop step_await registered 0`);
+  expect(output).toEqual([
+    'a: still waiting: web is running, 0 restarts, unhealthy',
+    'Timed out after 120s (PORTOLAN_TIMEOUT): web is running, 0 restarts, unhealthy',
+    'The healthcheck of web printed: curl: not found',
+    'listening',
+  ]);
+});
