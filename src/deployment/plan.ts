@@ -2,9 +2,9 @@
 import { groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
-import { checkChangedNetworks, warnOfChangedVolumes } from './checks/host-checks.ts';
+import { checkChangedNetworks, warnOfChangedVolumes, warnOfOtherProjects } from './checks/host-checks.ts';
 import { checkChoices, checkImages } from './checks/image-checks.ts';
-import { checkOrphans } from './checks/orphan-checks.ts';
+import { checkOrphans, warnOfRemovedNames } from './checks/orphan-checks.ts';
 import {
   checkDataListings,
   checkRelativePaths,
@@ -111,10 +111,12 @@ export function planDeployment(report: string, request: Request): Plan {
   checkSocketProxies(situation, placements);
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
+  warnOfRemovedNames(situation, placements);
   for (const placement of placements) {
     checkImages(situation, placement);
     warnOfCheckedPort(situation, placement);
     checkProxyRoutes(situation, placement);
+    warnOfOtherProjects(situation, placement);
   }
   const reservations = checkChoices(situation, choicesOf(situation, placements));
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);

@@ -1,7 +1,8 @@
 /** Checks what Compose would do on the hosts beside replacing containers. */
 import { formatList } from '../../views/index.ts';
 import type { Host } from '../input/hosts.ts';
-import type { Situation } from '../placement.ts';
+import type { Placement, Situation } from '../placement.ts';
+import { conflictOf } from '../steps/removal.ts';
 
 /** Compose would stop the containers of one service and then fail, because the other services still use the network. */
 export function checkChangedNetworks({ workstation, project, hosts, refusals }: Situation): void {
@@ -22,6 +23,19 @@ export function warnOfChangedVolumes({ hosts, warnings }: Situation): void {
     for (const volume of dryRun.changedVolumes) {
       warnings.push(
         `The volume ${volume} on ${name} keeps its previous settings, because Compose could apply the new ones only by deleting its data. To apply them, give the volume another name and copy the data.`,
+      );
+    }
+  }
+}
+
+/** Docker's error does not name the other container. This is no refusal, because the two may use different addresses. */
+export function warnOfOtherProjects({ project, warnings }: Situation, { service, targets }: Placement): void {
+  for (const site of targets) {
+    for (const other of site.host.containers.filter((each) => each.project !== project.name)) {
+      const conflict = conflictOf(site, other);
+      if (conflict === undefined || site.containers.some((each) => conflictOf(site, each) === conflict)) continue;
+      warnings.push(
+        `${service.name} needs ${conflict} on ${site.host.name}, which ${other.name} of the project ${other.project} has.`,
       );
     }
   }

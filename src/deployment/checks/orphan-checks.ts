@@ -1,5 +1,6 @@
 /** Checks the containers whose service the active profiles of the file do not have. */
 import { formatList } from '../../views/index.ts';
+import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
 import type { Container, Host } from '../input/hosts.ts';
 import type { Project } from '../input/project.ts';
 import type { Placement, Situation } from '../placement.ts';
@@ -31,5 +32,17 @@ export function checkOrphans(
     if (running.length === 0) continue;
     const names = formatList([...new Set(running.map(({ service }) => service))]);
     warnings.push(`${host.name} keeps running ${names}, which the active profiles of the file do not have.${remedy}`);
+  }
+}
+
+/** After a rename, a caller may still have the former name. No connection would show that, because its service is gone. */
+export function warnOfRemovedNames({ warnings }: Situation, all: readonly Placement[]): void {
+  const remaining = all.filter(({ targets }) => targets.length > 0).map(({ service }) => service);
+  for (const { service } of all.filter(({ targets, leaving }) => targets.length === 0 && leaving.length > 0)) {
+    const callers = remaining.filter((each) => mentionsOf(settingsTextOf(each), service.name).length > 0);
+    if (callers.length === 0) continue;
+    warnings.push(
+      `${service.name} is removed, but the settings of ${formatList(callers.map(({ name }) => name))} still name it as a host.`,
+    );
   }
 }

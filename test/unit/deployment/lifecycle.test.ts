@@ -177,3 +177,15 @@ test('a renamed store starts after its former self is removed, also if it has a 
     'postgres a create',
   ]);
 });
+
+test.each([
+  ['http://api:3000', true],
+  ['http://backend:3000/api', false],
+])('after the rename of api, a caller with %s gets a warning: %s', (URL, isExpected) => {
+  const services = { web: { ...on('a'), environment: { URL } }, backend: on('a') };
+  const { refusal, warning } = plan({ services, running: { a: [{ name: 'shop-api-1' }] }, removal: 'orphans' });
+  expect([refusal, warning.includes('api is removed, but the settings of web still name it')]).toEqual([
+    '',
+    isExpected,
+  ]);
+});

@@ -356,6 +356,16 @@ describe('the project and its hosts', () => {
     ]);
   });
 
+  test('a port that another project has is named, unless the service already runs beside it', () => {
+    const services = { web: { ...on('a'), ports: [{ published: '80' }] } };
+    const other = { name: 'blog-proxy-1', project: 'blog', port: 80 };
+    expect(plan({ services, running: { a: [other] } })).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('web needs the port 80/tcp on a, which blog-proxy-1 of the project blog has.'),
+    });
+    expect(plan({ services, running: { a: [other, { ...web, port: 80 }] } }).warning).not.toContain('blog');
+  });
+
   test('a migration with a restart policy is refused', () => {
     const services = {
       web: { ...on('a'), ...needs('migrate', { condition: 'service_completed_successfully' }) },
