@@ -150,6 +150,9 @@ cmd_deploy() {
   command=deployment
   parse_arguments "$@"
   [ ${#operands[@]} -le 1 ] || die 'deploy takes one file. Use -f for several, and rollout for a single service.'
+  if [[ ${operands[0]:-} =~ ^[[:alnum:]][[:alnum:]_-]*$ && ! -e ${operands[0]} ]]; then
+    say "${operands[0]} is not a file. To deploy a single service, use rollout."
+  fi
   [ ${#operands[@]} = 0 ] || select_file "${operands[0]}"
   [ -z "$removes_orphans" ] || plan_options+=(-remove-orphans)
   create_scratch_directory

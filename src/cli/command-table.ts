@@ -307,6 +307,9 @@ const equivalents: ReadonlyMap<string, string> = new Map([
   ['kv list', 'kv get -keys'],
   ['kv ls', 'kv get -keys'],
   ['kv set', 'kv put'],
+  ['app up', 'deploy'],
+  ['app down', 'app remove'],
+  ['app restart', 'app rollout --force-recreate FILE SERVICE'],
   ['logs', 'monitor'],
   ['explain', 'registrator explain'],
 ]);

@@ -163,10 +163,14 @@ function dnsHostOf(apiHost: string, listeners: unknown): string {
   return isLocal && first !== undefined && !inRange(first.host, 'unspecified') ? first.host : apiHost;
 }
 
-/** Formats a failed agent query, and names the required ACL rule if access was denied. */
+/** Formats a failed agent query, and names the required ACL rule if access was denied. A workstation has no agent. */
 export function formatQueryError(error: unknown): string {
   const { message } = error as Error;
   const isDenied = error instanceof UnexpectedResponseError && error.status === 403;
   const rule = isDenied ? '\nThe token needs this ACL rule: agent_prefix "" { policy = "read" }' : '';
-  return `Error querying agent: ${message}${rule}`;
+  const isAbsent = message.includes('127.0.0.1:8500: connect: connection refused');
+  const elsewhere = isAbsent
+    ? '\nOn a workstation, use "portolan app ps", or run this command through "portolan host cli".'
+    : '';
+  return `Error querying agent: ${message}${rule}${elsewhere}`;
 }

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { drainReason } from '../../../src/base/lib/index.ts';
+import { formatQueryError } from '../../../src/cli/host-view/index.ts';
 import {
   sampleResponses,
   sampleRoutes,
@@ -416,4 +417,10 @@ describe('warnings and private ports', () => {
   ])('the private port of %s is explained, but is not a problem', async (name, text) => {
     expect(await ps(routes, [name])).toMatchObject({ exit: 0, stdout: expect.stringContaining(text) });
   });
+});
+
+test('without an agent at the default address, the error names the commands of a workstation', () => {
+  const errorAt = (address: string) => formatQueryError(new Error(`dial tcp ${address}: connect: connection refused`));
+  expect(errorAt('127.0.0.1:8500')).toContain('portolan host cli');
+  expect(errorAt('10.0.0.11:8500')).not.toContain('portolan host cli');
 });

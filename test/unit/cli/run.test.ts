@@ -36,6 +36,8 @@ describe('help', () => {
     ['help membres', 127, 'members'],
     ['services list', 1, 'catalog services'],
     ['logs', 127, 'monitor'],
+    ['app down', 1, 'app remove'],
+    ['app restart web', 1, 'app rollout --force-recreate FILE SERVICE'],
   ])('"%s" exits with %i and suggests "%s"', async (line, code, suggested) => {
     const { exit, stderr } = await run(line.split(' '));
     expect(exit).toBe(code);

@@ -1,5 +1,5 @@
 /** The wording that the steps share. */
-import type { Finding } from '../../../views/index.ts';
+import { capitalize, type Finding } from '../../../views/index.ts';
 import type { Attempt, Connection } from '../probe/system.ts';
 import { endpointText } from '../trace/select-instances.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
@@ -28,5 +28,7 @@ export function describeAttempt(from: string, attempt: Attempt): string {
 }
 
 /** Returns a sentence with a leading space, or "" if there are no such names. */
-export const listUsableNames = ({ usableNames }: CallTrace): string =>
-  usableNames.length === 0 ? '' : ` The caller can use these names: ${usableNames.join(', ')}.`;
+export const listUsableNames = (trace: CallTrace): string =>
+  trace.usableNames.length === 0
+    ? ''
+    : ` ${capitalize(describeCaller(trace))} can use these names: ${trace.usableNames.join(', ')}.`;

@@ -157,7 +157,13 @@ describe('a failed lookup', () => {
       /Did you mean payments\?/,
     ],
     ['a misspelled neighbor', 'dbb:80', neighbor(), 'unknown_name', /Did you mean db\?/],
-    ['a name that resembles no other', 'database:80', neighbor(), 'unknown_name', /can use these names: db\./],
+    [
+      'a name that resembles no other',
+      'database:80',
+      neighbor(),
+      'unknown_name',
+      /The container \S+ can use these names: db\./,
+    ],
     [
       'a service name without its domain',
       'web:80',
