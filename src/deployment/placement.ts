@@ -1,6 +1,6 @@
 /** Decides on which hosts each service runs after the deployment. */
 import { isTrue, variablesOf } from '../host/registrator/index.ts';
-import { formatFullList, formatList } from '../views/index.ts';
+import { formatFullList, formatList, groupBy } from '../views/index.ts';
 import { blockKey, namesIn } from './input/block.ts';
 import { isSharedSource } from './input/data-names.ts';
 import type { Container, Host } from './input/hosts.ts';
@@ -143,6 +143,7 @@ export function place(situation: Situation): readonly Placement[] {
   const { request, project, refusals } = situation;
   if (request.service === undefined) {
     const placements = [...project.services.values()].map((service) => placeByFile(situation, service));
+    refuseMissingHosts(situation, placements);
     return placements.map((each) => (each.service.isJob ? withSingleRun(each, placements) : each));
   }
   const service = project.services.get(request.service);
@@ -152,21 +153,25 @@ export function place(situation: Situation): readonly Placement[] {
   return [];
 }
 
-/** The services for which the same hosts are suggested get the same text, which is printed once. */
-function describeMissingHosts(situation: Situation, service: Service): string {
-  const suggestionFor = (each: Service): readonly Site[] => {
-    const sites = sitesOf(situation, each);
+/** Suggests the hosts on which a service already runs. Services with the same suggestion share one refusal. */
+function refuseMissingHosts({ refusals }: Situation, placements: readonly Placement[]): void {
+  const suggestionFor = ({ sites }: Placement): readonly Site[] => {
     const occupied = sites.filter(({ containers }) => containers.length > 0);
     return occupied.length > 0 ? occupied : sites.slice(0, 1);
   };
-  const suggested = suggestionFor(service);
-  const line = hostsLine(suggested);
-  const names = [...situation.project.services.values()]
-    .filter((each) => each.replicas > 0 && namesIn(each.hosts).length === 0 && hostsLine(suggestionFor(each)) === line)
-    .map(({ name }) => name);
-  const [verb, target] = names.length === 1 ? ['has', 'the service'] : ['have', 'each of them'];
-  const defaults = `${blockKey}: { hosts: ${JSON.stringify(suggested.map(({ host }) => host.name).join(', '))} }`;
-  return `${formatFullList(names)} ${verb} no list of hosts. Add this line to ${target}:\n  ${line}\nOr give all services a default at the top of the file:\n  ${defaults}`;
+  const unplaced = placements.filter(
+    ({ service: { replicas, definition, hosts } }) =>
+      replicas > 0 && definition.provider === undefined && namesIn(hosts).length === 0,
+  );
+  for (const [line, group] of groupBy(unplaced, (each) => hostsLine(suggestionFor(each)))) {
+    const names = formatFullList(group.map(({ service }) => service.name));
+    const [verb, target] = group.length === 1 ? ['has', 'the service'] : ['have', 'each of them'];
+    const hosts = suggestionFor(group[0]!).map(({ host }) => host.name);
+    const defaults = `${blockKey}: { hosts: ${JSON.stringify(hosts.join(', '))} }`;
+    refusals.push(
+      `${names} ${verb} no list of hosts. Add this line to ${target}:\n  ${line}\nOr give all services a default at the top of the file:\n  ${defaults}`,
+    );
+  }
 }
 
 function placeByFile(situation: Situation, service: Service): Placement {
@@ -181,10 +186,7 @@ function placeByFile(situation: Situation, service: Service): Placement {
     return unplaced;
   }
   const names = namesIn(service.hosts);
-  if (names.length === 0) {
-    situation.refusals.push(describeMissingHosts(situation, service));
-    return unplaced;
-  }
+  if (names.length === 0) return unplaced;
   const refusalCount = situation.refusals.length;
   const origin = service.definition['x-hosts'] ? `the x-hosts of the service ${service.name}` : blockKey;
   const targets = select(situation, sites, names, origin);
