@@ -137,7 +137,7 @@ step_drain() {
   drained="$1 ${*:3}"
   output=$(agent "$1" deploy drain "-min-healthy=$2" "-wait=${drain_wait_s}s" "${@:3}" 2>&1) || true
   case $output in
-    *'Refusing to drain'*) say "$1: no other instance is healthy, so there is no drain of ${*:3}" ;;
+    *'Refusing to drain'*) say "$1: no other instance is healthy, so the drain of ${*:3} is skipped" ;;
     *"Drained $3"*) echo "$output" ;;
     *) die "$output" ;;
   esac
@@ -156,7 +156,7 @@ step_await() {
   exit 1
 }
 
-# A failed container is removed, so nobody could inspect it later. Usage: print_evidence CONTAINER
+# A failed container is removed, so the user cannot inspect it later. Usage: print_evidence CONTAINER
 print_evidence() {
   local output
   output=$(on "$host" inspect --format "$health_format" "$1") || true

@@ -101,7 +101,7 @@ async function containerObstacle(
   return undefined;
 }
 
-/** Nothing may listen on one of several ports, such as that of a debugger. */
+/** A check label without a port also applies to an unused one, such as that of a debugger. */
 function unusedPortHint(
   obstacle: string,
   failing: Pick<NodeService, 'Meta'>,

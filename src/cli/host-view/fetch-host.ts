@@ -137,7 +137,8 @@ function describeEngineError(address: string, message: string): string {
 }
 
 /**
- * Returns the host and ports for the example `dig` and `curl` commands. The ports come from the agent's `DebugConfig`, in Portolan's or Consul's format.
+ * Returns the host and ports for the example `dig` and `curl` commands. The ports come from the agent's
+ * `DebugConfig`, in Portolan's or Consul's format.
  */
 function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>>): QueryTarget {
   const setting = (portolanKey: string, consulKey: string): unknown => debug[portolanKey] ?? debug[consulKey];
@@ -163,7 +164,7 @@ function dnsHostOf(apiHost: string, listeners: unknown): string {
   return isLocal && first !== undefined && !inRange(first.host, 'unspecified') ? first.host : apiHost;
 }
 
-/** Formats a failed agent query, and names the required ACL rule if access was denied. A workstation has no agent. */
+/** Formats a failed agent query, with a remedy if access was denied or if this machine has no agent. */
 export function formatQueryError(error: unknown): string {
   const { message } = error as Error;
   const isDenied = error instanceof UnexpectedResponseError && error.status === 403;

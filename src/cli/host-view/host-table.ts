@@ -34,7 +34,7 @@ const check: Column<HostRow> = { head: 'CHECK', text: ({ health }) => health.lin
 function accessNote(row: HostRow): string {
   const extraPort = extraPortOf(row);
   if (extraPort === undefined) return privatePortText(metaOf(row))?.label ?? '';
-  return `calls by name use port ${extraPort}${readServiceMeta(metaOf(row)).access === undefined ? '' : ', for the cluster only'}`;
+  return `also on cluster port ${extraPort}${readServiceMeta(metaOf(row)).access === undefined ? '' : ', closed to outside machines'}`;
 }
 
 export function drawHostTable(

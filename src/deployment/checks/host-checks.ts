@@ -28,7 +28,7 @@ export function warnOfChangedVolumes({ hosts, warnings }: Situation): void {
   }
 }
 
-/** Docker's error does not name the other container. This is no refusal, because the two may use different addresses. */
+/** Docker's error does not name the other container. This is only a warning, because the two may use different addresses. */
 export function warnOfOtherProjects({ project, warnings }: Situation, { service, targets }: Placement): void {
   for (const site of targets) {
     for (const other of site.host.containers.filter((each) => each.project !== project.name)) {
