@@ -13,9 +13,9 @@ interface ComposeFile {
   readonly services: Readonly<Record<string, { environment?: Record<string, string>; volumes?: string[] }>>;
 }
 
-/** `shop` is an application for a cluster, and has no agent of its own. */
+/** `shop` and `stores` hold applications for a cluster, and have no agent of their own. */
 const directories = readdirSync(examples, { withFileTypes: true }).filter(
-  (entry) => entry.isDirectory() && entry.name !== 'shop',
+  (entry) => entry.isDirectory() && !['shop', 'stores'].includes(entry.name),
 );
 
 test.each(directories.map(({ name }) => name))(
