@@ -14,6 +14,7 @@ const releaseCommits = {
   '0.3.0': '609edb6d',
   '0.4.0': '8d57398b',
   '0.5.0': '238165c7',
+  '0.6.0': '9fc065ba',
 } as const;
 const repository = join(import.meta.dirname, '../..');
 
@@ -43,6 +44,18 @@ export async function earlierCheckout(version: ReleasedVersion): Promise<string>
     }),
   );
   return checkout;
+}
+
+/** Returns a directory with the source code and the scripts of a release. Nothing is installed or built. */
+export async function earlierSources(version: ReleasedVersion): Promise<string> {
+  const directory = join(repository, '.cache/releases', version, 'sources');
+  const script = 'mkdir "$1"; git archive "$2" package.json src deploy | tar -x -C "$1"';
+  await createOnce(directory, (path) =>
+    promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script, '-', path, releaseCommits[version]], {
+      cwd: repository,
+    }),
+  );
+  return directory;
 }
 
 /** Creates a file or directory unless it exists. Several test files may do so at once, so it is renamed when complete. */

@@ -1,0 +1,58 @@
+/** Loads the planner of a release into this process, and reads from its script what that reports and can do. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
+import { build } from 'esbuild';
+import type * as deployment from '../../../src/deployment/index.ts';
+import { earlierSources, type ReleasedVersion } from '../releases.ts';
+
+export type Version = ReleasedVersion | 'checkout';
+export type Planner = typeof deployment;
+
+export interface Script {
+  readonly reportVersion: number;
+  readonly steps: ReadonlySet<string>;
+  /** The fields of its template for `docker inspect`. */
+  readonly containerFields: readonly string[];
+}
+
+export interface Programs {
+  readonly script: Script;
+  readonly planner: Planner;
+}
+
+const require = createRequire(import.meta.url);
+
+/**
+ * @param parseFile Replaces the planner's YAML parser, which would take most of the time. The model reports Compose files
+ *   as JSON, and they contain no `$` that would need to be unescaped.
+ */
+export async function loadPrograms(
+  version: Version,
+  parseFile = (text: string): unknown => JSON.parse(text),
+): Promise<Programs> {
+  const directory = version === 'checkout' ? join(import.meta.dirname, '../../..') : await earlierSources(version);
+  const { outputFiles } = await build({
+    entryPoints: [join(directory, 'src/deployment/index.ts')],
+    bundle: true,
+    platform: 'node',
+    packages: 'external',
+    write: false,
+  });
+  const module = { exports: {} };
+  const load = (name: string): unknown => (name === 'yaml' ? { parse: parseFile } : require(name));
+  compileFunction(outputFiles[0]!.text, ['module', 'require'], { filename: `planner-${version}.js` })(module, load);
+  return { planner: module.exports as Planner, script: readScript(join(directory, 'deploy')) };
+}
+
+function readScript(directory: string): Script {
+  const parts = readdirSync(join(directory, 'application')).map((name) => `application/${name}`);
+  const text = ['application.sh', ...parts].map((name) => readFileSync(join(directory, name), 'utf8')).join('\n');
+  const template = text.match(/^container_format\+?=.*/gm)!.join('');
+  return {
+    reportVersion: Number(/section version (\d+)/.exec(text)![1]),
+    steps: new Set(text.match(/(?<=^step_)\w+(?=\(\))/gm)),
+    containerFields: template.match(/\w+(?=":\{\{)/g)!,
+  };
+}
