@@ -4,7 +4,7 @@
 # The arguments that are not options, the options that Docker gets as they are, and the values of --host.
 operands=() docker_options=() named_hosts=()
 has_files='' named_project='' is_dry_run='' ignores_unlisted='' removes_orphans='' skipped_hosts=''
-follows='' has_timestamps='' wants_terminal=1 passes_variable=''
+follows='' has_timestamps='' wants_terminal=1 passes_variable='' task_entrypoint=''
 is_strict=$is_installed
 
 # Prints the options of the command. One that ends with = takes a value.
@@ -80,6 +80,7 @@ parse_option() {
     -f | --file | -p | --project-name | --profile | --env-file | --project-directory) parse_compose_option "$@" ;;
     *)
       [[ $1 != -e && $1 != --env || $2 == *=* ]] || passes_variable=1
+      [ "$1" != --entrypoint ] || task_entrypoint=$2
       docker_options+=("$1" "$2")
       ;;
   esac

@@ -112,7 +112,7 @@ choose_inspecting_planner() {
 
 print_report() {
   section version 4
-  section workstation "$(echo "program $program" && echo "time $start_time" && print_project_directories)"
+  section workstation "$(echo "program $program" && echo "time $start_time" && print_project_directories && print_task)"
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'
 }

@@ -224,6 +224,12 @@ has_failed() {
 
 all_match() { ! grep -qvE "$1" <<<"$2"; }
 
+# A trial may have failed before its container existed. One that still runs has the data of the kept containers.
+is_trial_absent() {
+  local names
+  [ -n "$trial" ] && names=$(on "$host" ps --all --quiet "--filter=name=^$trial\$") && [ -z "$names" ]
+}
+
 # The new containers are removed last, so that a repeated command finds that this one was interrupted.
 return_to_kept() {
   local new
@@ -231,8 +237,7 @@ return_to_kept() {
   new=$(new_containers) || return 1
   # A rename may have succeeded although its connection was lost.
   [[ $new$'\n' != *-previous$'\n'* ]] || return 1
-  # A trial may have failed before its container existed.
-  [ -z "$new" ] || step_stop "$host" $new || [ -n "$trial" ] || return 1
+  [ -z "$new" ] || step_stop "$host" $new || is_trial_absent || return 1
   if [ -n "$undo_steps" ]; then
     # The new containers have the names of the kept ones, whose other names show an interruption instead.
     [ -z "$new" ] || on "$host" rm $new >/dev/null || return 1

@@ -15,6 +15,14 @@ step_select_task() {
   [ $# = 2 ] || task_settings+=",\"hostname\":\"$3\""
 }
 
+# Reports the command of `run`, which must not start a second server on a store's data.
+print_task() {
+  local word
+  [ "$command" = run ] || return 0
+  echo "task ${operands[0]}"
+  for word in ${task_entrypoint:+"$task_entrypoint"} "${operands[@]:1}"; do printf 'task-word %s\n' "${word//[$'\n\r']/;}"; done
+}
+
 # Only the user's command may read the input, which the descriptor 6 keeps for it.
 reserve_input() {
   [ -t 0 ] && [ -t 1 ] || wants_terminal=''

@@ -3,7 +3,7 @@ import { groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, warnOfChangedVolumes, warnOfOtherProjects } from './checks/host-checks.ts';
-import { checkChoices, checkImages } from './checks/image-checks.ts';
+import { checkChoices, checkImages, describeSkippedBuilds } from './checks/image-checks.ts';
 import { checkOrphans, warnOfRemovedNames } from './checks/orphan-checks.ts';
 import {
   checkDataListings,
@@ -27,6 +27,7 @@ import { warnOfUnknownKeys } from './checks/service-keys.ts';
 import { checkSocketProxies } from './checks/socket-proxy-checks.ts';
 import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
 import { checkVolumes } from './checks/volume-checks.ts';
+import { checkWriters } from './checks/writer-checks.ts';
 import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, describingSteps, mountPointSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';
@@ -148,7 +149,9 @@ export function planTask(report: string, request: Request): Plan {
   const { situation, placements } = examination;
   check(examination);
   checkChangedNetworks(situation);
-  checkChoices(situation, choicesOf(situation, placements));
+  const choices = choicesOf(situation, placements);
+  checkChoices(situation, choices);
+  situation.warnings.push(...describeSkippedBuilds(choices));
   const site = placements[0]?.targets[0];
   if (site === undefined || situation.refusals.length > 0) return planOf(examination, []);
   const copies = readCopies(examination.report, situation, placements);
@@ -213,6 +216,7 @@ function check({ situation, placements, calls }: Examination): void {
     warnOfMisspelledLabels(situation, placement);
     warnOfUnknownKeys(situation, placement);
     checkJob(situation, placement);
+    checkWriters(situation, placement, placements);
     warnOfHomeDirectory(situation, placement);
     warnOfRemainingPaths(situation, placement);
     const refusalCount = situation.refusals.length;

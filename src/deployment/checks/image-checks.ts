@@ -2,8 +2,8 @@
 import { formatFullList, groupBy } from '../../views/index.ts';
 import type { Choice } from '../images/choice.ts';
 import { laterTagOf } from '../images/policy.ts';
-import { isStore } from '../images/stores.ts';
-import { shortIdOf } from '../input/images.ts';
+import { keepsItsImage } from '../stores/recognition.ts';
+import { isImageId, shortIdOf } from '../input/images.ts';
 import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
 import { choosesImagesOnce } from '../severity.ts';
 
@@ -45,7 +45,8 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
   const optionOf = ({ acquisition }: Choice): string => (acquisition.endsWith('build') ? '--build' : '--pull=always');
   for (const [option, all] of groupBy(outdatedStores, optionOf)) {
     const names = all.map(({ kept }) => kept[0]!.site.service.name);
-    reservations.push(`A newer image exists for ${formatFullList(names)}.`);
+    const remedy = option === '--build' ? ' To release it, add --build.' : '';
+    reservations.push(`A newer image exists for ${formatFullList(names)}.${remedy}`);
     warnings.push(
       `A newer image exists for ${formatFullList(names)}, but a store keeps its image, because a new version may change its data. To update it, change its "image", or add ${option}`,
     );
@@ -55,12 +56,28 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
     const isDefault = service.definition.pull_policy === undefined;
     const later = isDefault && request.builds === undefined ? laterTagOf(situation, choice) : undefined;
     if (later !== undefined && acquisition === 'none') {
-      reservations.push(`${service.image} was not built again.`);
       warnings.push(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
     } else if (later !== undefined) warnOfRebuiltTag(situation, choice, later);
     if (isDefault && canBecomeStrict(situation)) warnOfUpdatedStores(situation, choice);
   }
-  return [...new Set(reservations)];
+  return [...new Set(reservations), ...describeSkippedBuilds(choices)];
+}
+
+function wasBuilt({ service, acquisition, acquirers }: Choice): boolean {
+  const hasFailedPull = acquirers.some(({ failedPulls }) => failedPulls.has(service.name));
+  return acquisition === 'build' || (acquisition === 'pull_or_build' && hasFailedPull);
+}
+
+/** Only a build would show whether the source has changed. */
+export function describeSkippedBuilds(choices: readonly Choice[]): readonly string[] {
+  const skipped = choices.filter((choice) => choice.service.definition.build !== undefined && !wasBuilt(choice));
+  const remedyOf = ({ service }: Choice): string =>
+    isImageId(service.image) ? 'replace the ID in "image" with a name, and add --build' : 'add --build';
+  return [...groupBy(skipped, remedyOf)].map(([remedy, all]) => {
+    const services = all.flatMap(({ service, sites }) => [service, ...sites.map((site) => site.service)]);
+    const names = new Set(services.flatMap(({ name, definition }) => (definition.build === undefined ? [] : name)));
+    return `The build of ${formatFullList([...names])} was skipped. To release changed source, ${remedy}.`;
+  });
 }
 
 function warnOfRebuiltTag({ warnings }: Situation, { service: { image }, hosts }: Choice, later: string): void {
@@ -79,7 +96,7 @@ function warnOfUpdatedStores({ request, project, warnings }: Situation, { servic
     containers.some(
       ({ image, imageId }) => image === service.image && imageId !== (host.images.get(image)?.id ?? imageId),
     );
-  for (const site of sites.filter((each) => isUpdated(each) && isStore(project, each))) {
+  for (const site of sites.filter((each) => isUpdated(each) && keepsItsImage(project, each))) {
     warnings.push(
       `${site.service.name} has data, and restarts because ${service.image} now stands for another image. With --strict, a store keeps its image until you ask for a newer one.`,
     );

@@ -38,7 +38,6 @@ export function checkVolumes(situation: Situation, placement: Placement, all: re
   const isLenient = !isError(situation, 'declared');
   const refusal =
     changedSource(situation, placement) ??
-    volumeInUse(situation, placement) ??
     (!isLenient || maySplitData(situation, placement) ? separation : undefined) ??
     (isLenient ? undefined : split);
   if (refusal !== undefined)
@@ -126,33 +125,6 @@ function keepsData(
   return (next === undefined ? all : [next]).some(
     ({ source }) => source.replace(/\/$/, '') === old.source.replace(/\/$/, ''),
   );
-}
-
-/** The containers of a renamed service keep running under its former name, so two programs would write the same files. */
-function volumeInUse({ request, project }: Situation, { service, targets }: Placement): string | undefined {
-  const isReplaced = (old: ContainerMount): boolean =>
-    old.holdsData &&
-    service.mounts.some(({ source, target, holdsData }) => holdsData && source === old.source && target === old.target);
-  for (const site of targets.filter((each) => !service.isJob && !isActive(each))) {
-    const former = site.host.containers.filter(
-      (each) =>
-        each.project === project.name &&
-        // `deploy` removes a service without replicas before it starts one that has the same volume.
-        (project.services.get(each.service)?.replicas ?? 0) === 0 &&
-        (request.service !== undefined || !project.services.has(each.service)) &&
-        isActive({ ...site, containers: [each] }) &&
-        each.mounts.some(isReplaced),
-    );
-    if (former[0] === undefined) continue;
-    const docker = `docker -H ssh://${site.host.name}`;
-    const names = former.map(({ name }) => name).join(' ');
-    const remedy =
-      request.service === undefined
-        ? 'add --remove-orphans'
-        : `remove its former containers first:\n  ${docker} stop ${names} && ${docker} rm ${names}`;
-    return `${service.name} on ${site.host.name} would write to ${former[0].mounts.find(isReplaced)!.source} while ${former[0].service} still does. If you have renamed the service, ${remedy}`;
-  }
-  return undefined;
 }
 
 function changedHost(situation: Situation, placement: Placement): string | undefined {

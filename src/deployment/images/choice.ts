@@ -5,7 +5,7 @@ import type { Placement, Site, Situation } from '../placement.ts';
 import { choosesImagesOnce } from '../severity.ts';
 import { type Acquisition, acquisitionOf, type Holding, presentImageOf } from './policy.ts';
 import { type Source, sourcesOf } from './sources.ts';
-import { isStore } from './stores.ts';
+import { keepsItsImage } from '../stores/recognition.ts';
 
 /** A store, and the ID of the image that it keeps. */
 interface KeptImage {
@@ -55,7 +55,7 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
 function independentPartsOf({ project }: Situation, source: Source, keepingStores: readonly Site[]): readonly Source[] {
   const { service, sites } = source;
   const hasOwnImage = (site: Site): boolean =>
-    site.containers.length > 0 && site.host.initialImages.has(service.image) && isStore(project, site);
+    site.containers.length > 0 && site.host.initialImages.has(service.image) && keepsItsImage(project, site);
   const hosts = source.hosts.filter((host) => !sites.some((site) => site.host === host && hasOwnImage(site)));
   if (service.definition.build !== undefined || keepingStores.length > 0) return [{ ...source, hosts }];
   let parts: (readonly Site[])[] = [];
@@ -79,7 +79,7 @@ function keepingStoresOf(situation: Situation, { service, sites }: Source): read
   const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
   const isFixed = service.image.includes('@') || isImageId(service.image);
   if (!choosesImagesOnce(situation) || policy !== undefined || isRequested || isFixed) return [];
-  return sites.filter((site) => isStore(project, site));
+  return sites.filter((site) => keepsItsImage(project, site));
 }
 
 function keptImagesOf({ service }: Source, stores: readonly Site[]): readonly KeptImage[] {

@@ -1,10 +1,11 @@
-/** Decides whether an image is pulled, built or used as it is. A stated policy means what it means to `docker compose up`. */
+/** Decides whether an image is pulled, built or used as it is. A stated policy pulls what `docker compose up` would pull. */
 import type { Host } from '../input/hosts.ts';
 import { type Image, isImageId, repositoryOf } from '../input/images.ts';
 import type { Service } from '../input/project.ts';
-import type { Situation } from '../placement.ts';
+import { sitesOf, type Situation } from '../placement.ts';
 import { choosesImagesOnce } from '../severity.ts';
 import type { ImageStepKind } from '../steps/step.ts';
+import { storeEvidenceOf, withInitialImage } from '../stores/recognition.ts';
 import type { Source } from './sources.ts';
 
 export type Acquisition = ImageStepKind | 'none';
@@ -17,6 +18,9 @@ export interface Holding {
 
 /** The units of a policy such as `every_12h`, in ms. */
 const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+
+/** Files have these policies beside `build` to keep Compose from pulling an image that is in no registry. */
+const localPolicies = new Set(['never', 'missing', 'if_not_present']);
 
 /** Returns the image that had this name before any pull or build. It prefers a host that runs the service, and then the newest image. */
 export function presentImageOf({ service, sites }: Source): Holding | undefined {
@@ -42,6 +46,7 @@ export function acquisitionOf(situation: Situation, source: Source): Acquisition
 
   const present = presentImageOf(source)?.image;
   const policy = request.pull ?? stated;
+  if (canBuild && isBuiltDespitePolicy(situation, source)) return 'build';
   const isBuiltByDefault = canBuild && stated === undefined;
   if (name === undefined || policy === 'build')
     return canBuild && (isBuiltByDefault || policy === 'build' || present === undefined) ? 'build' : 'none';
@@ -64,6 +69,24 @@ export function acquisitionOf(situation: Situation, source: Source): Acquisition
   if (policy !== undefined) return mustPull || build === undefined ? 'pull' : 'try_pull';
   if (name.includes('@') || (build !== undefined && !comesFromRegistry(source))) return 'none';
   return mustPull ? 'pull' : 'try_pull';
+}
+
+/** Whether the project has built the running image under this name, so that its source is what the user releases. */
+function isBuiltDespitePolicy(situation: Situation, source: Source): boolean {
+  const { request, project } = situation;
+  const { image, definition } = source.service;
+  if (choosesImagesOnce(situation) || !localPolicies.has(definition.pull_policy ?? '') || request.pull === 'always')
+    return false;
+  const isOwnBuild = ({ builtBy }: Image): boolean => builtBy === project.name;
+  const present = presentImageOf(source)?.image;
+  if (present === undefined || !isOwnBuild(present) || laterTagOf(situation, source) !== undefined) return false;
+  const users = [...project.services.values()].filter((each) => each.image === image);
+  const sites = users.flatMap((each) => sitesOf(situation, each));
+  // The containerd store can delete a running image when a build takes its name.
+  const runsOwnBuild = sites.some(({ host, containers }) =>
+    containers.some((each) => each.image === image && isOwnBuild(host.initialImages.get(each.imageId) ?? present)),
+  );
+  return runsOwnBuild && sites.every((site) => storeEvidenceOf(project, withInitialImage(site)) === undefined);
 }
 
 /** Returns the age at which a policy pulls an image again. */

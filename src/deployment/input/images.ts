@@ -50,6 +50,8 @@ export interface Image {
   readonly tags: readonly string[];
   readonly taggedMs: number;
   readonly isFromRegistry: boolean;
+  /** The Compose project that has built it on its host. */
+  readonly builtBy: string | undefined;
 }
 
 /** The keys are references or IDs. */
@@ -79,6 +81,10 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
   const labels = config?.Labels ?? {};
   // The versions of Docker print an unset value in different ways.
   const settings = comparedSettings.map((key) => (Object.keys(config?.[key] ?? {}).length > 0 ? config![key] : null));
+  const project = labels['com.docker.compose.project'];
+  const taggedMs = Date.parse(metadata?.LastTagTime ?? '') || 0;
+  // The containerd store gives every image its ID as a digest, so only Compose's label reveals a build there.
+  const isFromRegistry = (digests ?? []).some((each) => !each.endsWith(id) || project === undefined);
   return {
     id,
     content: created === undefined ? id : JSON.stringify([created, layers, settings]),
@@ -89,8 +95,9 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
     environment: config?.Env ?? [],
     createdMs: Date.parse(created ?? '') || 0,
     tags: tags ?? [],
-    taggedMs: Date.parse(metadata?.LastTagTime ?? '') || 0,
-    // The containerd store gives every image its ID as a digest, so only Compose's label reveals a build there.
-    isFromRegistry: (digests ?? []).some((each) => !each.endsWith(id) || !('com.docker.compose.project' in labels)),
+    taggedMs,
+    isFromRegistry,
+    // `docker load` keeps the label of a build on another machine, but records no time for the tag.
+    builtBy: isFromRegistry || taggedMs <= 0 ? undefined : project,
   };
 }

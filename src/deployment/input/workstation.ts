@@ -14,6 +14,8 @@ export interface Workstation {
   readonly nowMs: number | undefined;
   /** The paths of the project's directory. There are several if a symbolic link leads to it. */
   readonly directories: readonly string[];
+  /** The words of `--entrypoint` and of the command that the user has given `run`. An earlier script does not report them. */
+  readonly taskCommand: readonly string[] | undefined;
 }
 
 export function readWorkstation(report: Report): Workstation {
@@ -29,5 +31,6 @@ export function readWorkstation(report: Report): Workstation {
     appCommand: isInstalled ? 'portolan app' : 'cluster.sh',
     nowMs: seconds === undefined ? undefined : Number(seconds) * 1000,
     directories: valuesOf('directory'),
+    taskCommand: valuesOf('task').length > 0 ? valuesOf('task-word') : undefined,
   };
 }

@@ -3,7 +3,7 @@ import { portOriginAt } from '../derivation/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
 import { isStateful, type Site } from '../placement.ts';
 import { stopHookSteps } from './hooks.ts';
-import { namesOf } from './leftovers.ts';
+import { namesOf, trialsOf } from './leftovers.ts';
 import { awaitStep, drainSteps, healthAfterReturn, reloadSteps } from './replacement.ts';
 import type { Step } from './step.ts';
 
@@ -36,7 +36,7 @@ export function action(site: Site, description: string, effect: Effect, steps: r
 /** If the service remains on other hosts, the proxies on this one learn its new address. */
 export function removal(site: Site): Action {
   const description = isStateful(site) ? 'remove, and keep its volumes' : 'remove';
-  const containers = [site.host.name, ...namesOf(site.containers)] as const;
+  const containers = [site.host.name, ...namesOf([...trialsOf(site), ...site.containers])] as const;
   const reload = site.service.replicas > 0 ? reloadSteps(site) : [];
   return action(site, description, 'repair', [
     ...drainSteps(site, site.containers, 1),

@@ -3,6 +3,7 @@ import type { Call } from '../calls/calls.ts';
 import type { Container } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
 import { isActive, isStateful, type Site, type Situation } from '../placement.ts';
+import { findingsOf } from '../severity.ts';
 import type { Step } from './step.ts';
 
 /** The variables reach Docker as an env file, so that they are on no command line. Its values have one line. */
@@ -26,14 +27,14 @@ export function stopHookSteps({ service, host }: Site, containers: readonly Cont
 
 /**
  * Compose gives the container of a `pre_start` hook no `dns`, and runs it after it has removed the old containers. The
- * hook of a service with data usually prepares that data, so it only gets a warning.
+ * hook need not call what its service calls, and that of a service with data usually prepares that data.
  */
-export function checkStartHook({ refusals, warnings }: Situation, calls: readonly Call[], site: Site): void {
+export function checkStartHook(situation: Situation, calls: readonly Call[], site: Site): void {
   const { service, host, containers } = site;
   const call = calls.find(({ from }) => from.service === service && from.host === host);
   const isChanged = containers.length === 0 || containers.some(({ isOutdated }) => isOutdated);
   if (service.definition.pre_start === undefined || call === undefined || host.hasAgentAsResolver || !isChanged) return;
-  (isActive(site) && !isStateful(site) ? refusals : warnings).push(
+  findingsOf(situation, isActive(site) && !isStateful(site) ? 'guess' : 'hint').push(
     `The pre_start hook of ${service.name} cannot reach ${call.to[0]!.service.name} on another host, and ${service.name} stays down if the hook fails. Make the hook a service, such as migrate, and let ${service.name} wait for it:\n  depends_on: { migrate: { condition: service_completed_successfully } }`,
   );
 }

@@ -15,6 +15,9 @@ export const namesOf = (containers: readonly Container[]): string[] => container
 
 export const trialNameOf = ({ service }: Site): string => `${service.project}-${service.name}-trial`;
 
+export const trialsOf = (site: Site): readonly Container[] =>
+  site.host.containers.filter(({ name, isOneOff }) => isOneOff && name === trialNameOf(site));
+
 /** Marks a container with data that was stopped for a successor. deploy/application/steps.sh has the same suffix. */
 const asideSuffix = '-previous';
 export const asideNameOf = (name: string): string => name + asideSuffix;
@@ -23,7 +26,7 @@ const isAside = ({ service }: Site, { name }: Container): boolean =>
 
 export function recover(site: Site): Recovery {
   const { host, service, containers } = site;
-  const trials = host.containers.filter(({ name, isOneOff }) => isOneOff && name === trialNameOf(site));
+  const trials = trialsOf(site);
   const hasAside = containers.some((each) => isAside(site, each));
   const kept = containers.length > service.replicas || hasAside ? select(site) : containers;
   const discarded = [...trials, ...containers.filter((each) => !kept.includes(each))];

@@ -1,9 +1,11 @@
 /** Chooses how the containers of one service on one host are replaced. */
+import { formatFullList } from '../../views/index.ts';
 import { isServer } from '../derivation/port-labels.ts';
 import { type Container, type ContainerMount, isFixedPort } from '../input/hosts.ts';
 import { type Project, restartPolicyOf } from '../input/project.ts';
 import { isStateful, settingsOf, type Site, type Situation } from '../placement.ts';
 import { followsStatedLimits } from '../severity.ts';
+import { storeEvidenceOf } from '../stores/recognition.ts';
 
 /**
  * - `overlap` starts the new containers beside the old ones.
@@ -33,7 +35,7 @@ export function methodOf(situation: Situation, site: Site): Method {
   if (reasonForCompose(situation.project, site) !== undefined || hasLostNetwork(site) || previousOf(site).length === 0)
     return 'recreate';
   if (isStateful(site) && !situation.workstation.hasCurrentScript) return 'recreate';
-  if (startsFirst(site)) return 'overlap';
+  if (startsFirst(site) && storeEvidenceOf(situation.project, site) === undefined) return 'overlap';
   if (isStateful(site) && !mayReturnWithData(site)) return 'recreate';
   const stopsFirst = isStateful(site) || (order === 'stop-first' && followsStatedLimits(situation));
   if (!stopsFirst && canOverlap(site) && !mayBeWorker(site)) return 'overlap';
@@ -110,7 +112,7 @@ export function hasAvoidableDowntime({ services }: Project, site: Site): boolean
   return isUndecided && canOverlap(site) && looksLikeServer;
 }
 
-/** Says so if a replacement cannot do what `deploy.update_config` asks for. */
+/** Says so if a replacement cannot do what `deploy.update_config` asks for, or if that is a risk. */
 export function checkUpdateConfig(situation: Situation, site: Site, method: Method): void {
   const { name, definition } = site.service;
   const { order, failure_action: onFailure } = updateConfigOf(site);
@@ -119,7 +121,13 @@ export function checkUpdateConfig(situation: Situation, site: Site, method: Meth
     reason ?? exclusiveResourceOf(site),
     reason ?? (definition.post_start && 'a post_start hook'),
   ];
-  if (order === 'start-first' && againstOverlap !== undefined) {
+  const evidence = order === 'start-first' ? storeEvidenceOf(situation.project, site) : undefined;
+  if (evidence !== undefined) {
+    situation.warnings.push(
+      `${name} stops before its new version starts, despite "order: start-first", because two containers would corrupt the data of a store. It counts as a store because ${evidence}.`,
+    );
+  } else if (method === 'overlap') warnOfSharedData(situation, site);
+  else if (order === 'start-first' && againstOverlap !== undefined) {
     situation.warnings.push(
       `${name} stops before its new version starts, despite "order: start-first", because it has ${againstOverlap}.`,
     );
@@ -129,6 +137,14 @@ export function checkUpdateConfig(situation: Situation, site: Site, method: Meth
       `${name} cannot return to its previous containers, despite "failure_action: rollback", because it has ${againstReturn}.`,
     );
   }
+}
+
+function warnOfSharedData({ warnings }: Situation, { service: { name, mounts } }: Site): void {
+  const shared = mounts.filter(({ holdsData, source }) => holdsData && source !== '');
+  if (shared.length === 0) return;
+  warnings.push(
+    `The old and the new containers of ${name} write to ${formatFullList(shared.map((each) => each.relativePath ?? each.source))} at the same time, because of "order: start-first". Remove that setting if the data must have a single writer.`,
+  );
 }
 
 /** A stopped container cannot start again after its network was removed, and Compose does not notice that. */

@@ -161,6 +161,7 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   provide_image: 4,
   run_hook: 4,
   set_restart: 4,
+  qualify_result: 4,
 };
 
 /** Returns the steps in the form that a script can run. */

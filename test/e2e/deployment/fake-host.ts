@@ -59,6 +59,8 @@ export class FakeHost {
   /** Runs a Docker command, and returns its output. */
   docker(words: readonly string[], input: string): string {
     if (words[0] === 'compose') return this.#config(words);
+    const wanted = /--filter=name=\^(.*)\$/.exec(words.join(' '))?.[1];
+    if (wanted !== undefined) return this.containers.find(({ name }) => name === wanted)?.name ?? '';
     // The verification begins with a list of all containers, and changes none.
     if (words.includes('--quiet')) this.#hasPlanned = false;
     if (this.#hasPlanned && !words.includes('deployment-lock')) this.beforeStep();

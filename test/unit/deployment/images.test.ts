@@ -238,3 +238,37 @@ test('the script of 0.5.0 gets the steps of that version', () => {
   };
   expect(imageSteps({ services, sections: { version: '3' } })).toEqual(['pull a db db', 'build a app:2 web']);
 });
+
+describe.each(['never', 'missing', 'if_not_present'])('a service with build and the policy %s', (policy) => {
+  const own = { at: 5, config: { Labels: { 'com.docker.compose.project': 'shop' } } };
+  const sampleWith = (facts: Facts, service: object = {}, sections: object = {}): Sample => ({
+    services: { web: { ...on('a'), build, pull_policy: policy, ...service } },
+    running: { a: [{ ...web, image: 'app:2', imageId: '1' }] },
+    sections: { ...found('initial', 'a', { 'app:2': image('1', facts), 1: image('1', facts) }), ...sections },
+  });
+  const lastLineOf = (sample: Sample, options?: object): unknown[] =>
+    planDeployment(reportOf(sample), { ...requestOf(sample), ...options }).steps.flatMap((step) =>
+      step[0] === 'qualify_result' ? step[2] : [],
+    );
+
+  test('is built again if the project has built the running image', () => {
+    expect(imageSteps(sampleWith(own))).toEqual(['build a app:2 web']);
+    expect(lastLineOf(sampleWith(own))).toEqual([]);
+  });
+
+  test.each<[string, Sample, object?]>([
+    ['in strict mode', { ...sampleWith(own), strict: true }],
+    ['with --no-build', sampleWith(own), { builds: false }],
+    ['as a store', sampleWith(own, { ...database, expose: [5432] })],
+    ['with a pulled image', sampleWith({ ...own, isPulled: true })],
+    ['with an image that Compose has not built', sampleWith({ at: 5 })],
+    ['with a loaded build of another machine', sampleWith({ ...own, at: 0 })],
+    ['with an earlier tag', sampleWith(own, {}, { 'built-images a': image('3', { at: 9, tags: ['app:3'] }) })],
+    ['if it runs another tag', { ...sampleWith(own), running: { a: [web] } }],
+  ])('is not built %s, and the last line says so', (_, sample, options) => {
+    expect(imageSteps(sample, options)).toEqual([]);
+    expect(lastLineOf(sample, options)).toEqual([
+      'The build of web was skipped. To release changed source, add --build.',
+    ]);
+  });
+});

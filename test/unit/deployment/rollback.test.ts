@@ -75,9 +75,13 @@ describe('a stateless service', () => {
       strict,
     });
 
-  test('is recreated for its pre_start hook, or refused if that may need another host', () => {
+  test('is recreated for its pre_start hook, and refused only in strict mode if that may need another host', () => {
     expect(release({ pre_start: [{}] }).actions).toContain('web a recreate in place');
     expect(release({ pre_start: [{}], ...needs('db') })).toMatchObject({
+      refusal: '',
+      warning: expect.stringContaining('pre_start'),
+    });
+    expect(release({ pre_start: [{}], ...needs('db') }, true)).toMatchObject({
       refusal: expect.stringContaining('pre_start'),
       steps: [],
     });
