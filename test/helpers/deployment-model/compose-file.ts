@@ -2,7 +2,10 @@
 import { posix } from 'node:path';
 import type { Network, Service } from '../../../src/deployment/input/project.ts';
 
-export type ServiceDefinition = Service['definition'];
+export type ServiceDefinition = Service['definition'] & {
+  readonly user?: string;
+  readonly group_add?: readonly (string | number)[];
+};
 export type VolumeEntry = NonNullable<ServiceDefinition['volumes']>[number];
 
 type Dictionary<T> = Readonly<Record<string, T>>;
@@ -14,7 +17,7 @@ export interface ComposeFile {
   /** Each service comes after its dependencies. */
   readonly services: Dictionary<ServiceDefinition>;
   /** A volume or a network with the default settings needs no entry. */
-  readonly volumes?: Dictionary<{ readonly name?: string; readonly external?: boolean }>;
+  readonly volumes?: Dictionary<{ readonly name?: string; readonly external?: boolean; readonly driver?: string }>;
   readonly networks?: Dictionary<Partial<Network>>;
   readonly configs?: FileDefinitions;
   readonly secrets?: FileDefinitions;

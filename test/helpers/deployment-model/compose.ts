@@ -22,7 +22,7 @@ const uncomparedKeys = new Set([
   'scale',
   'x-hosts',
 ]);
-/** The port that every built image exposes. */
+/** The port that a built image exposes by default. */
 const builtPort = 8000;
 
 function settingsOf(definition: ServiceDefinition): string {
@@ -58,19 +58,23 @@ export class Compose {
     return 'pulled';
   }
 
-  /** The host's cache gives unchanged source the same ID. */
+  /** The host's cache gives unchanged source the same ID. A build has the settings of a known image with its name. */
   build(service: string): void {
     const { workstation } = this.#world;
     const source = workstation.contentOf(workstation.file.services[service]!.build!.context ?? '.');
     const content = `a build of ${[...source.values()].join(', ')}`;
+    const reference = imageOf(this.#file, service);
+    const { ports = [builtPort], volumes = [] } =
+      this.#host.images.find(reference) ?? this.#world.registry.find(reference) ?? {};
     const image: Image = {
-      id: `sha256:${digestOf([content, service, this.#host.name])}`,
+      id: `sha256:${digestOf([content, ports, volumes, service, this.#host.name])}`,
       content,
       createdMs: this.#world.tick(),
-      ports: [builtPort],
+      ports,
+      volumes,
       labels: { 'com.docker.compose.project': this.#file.name, 'com.docker.compose.service': service },
     };
-    this.#host.images.tag(imageOf(this.#file, service), image, image.createdMs);
+    this.#host.images.tag(reference, image, image.createdMs);
   }
 
   /** Returns the lines of `--dry-run up --no-start`. */

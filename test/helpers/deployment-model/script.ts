@@ -5,6 +5,7 @@ import type { Planner, Programs } from './programs.ts';
 import { hostSections, inputSections } from './report.ts';
 import { type Acquisition, Command, type Steps } from './steps/command.ts';
 import { containerSteps } from './steps/containers.ts';
+import { contentsSteps } from './steps/contents.ts';
 import { imageSteps } from './steps/images.ts';
 import { pathSteps } from './steps/paths.ts';
 import { preparationSteps } from './steps/preparation.ts';
@@ -24,6 +25,7 @@ const modeledSteps: Steps = {
   ...preparationSteps,
   ...imageSteps,
   ...pathSteps,
+  ...contentsSteps,
   ...containerSteps,
   qualify_result: ({ reservations }, _host, text) => void reservations.push(text),
 };

@@ -8,6 +8,9 @@ export const homeDirectory = '/home/user';
 /** These files only make Git keep a directory. */
 const placeholder = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/;
 
+export const withoutPlaceholders = (files: Files): Files =>
+  new Map([...files].filter(([name]) => !placeholder.test(name)));
+
 export class Workstation {
   file: ComposeFile;
   readonly directory: string;
@@ -43,13 +46,17 @@ export class Workstation {
 
   /** Returns the files at a path without the placeholders. */
   contentOf(path: string, omitted: readonly string[] = []): Files {
-    return new Map([...this.files.read(this.resolve(path), omitted)].filter(([name]) => !placeholder.test(name)));
+    return withoutPlaceholders(this.files.read(this.resolve(path), omitted));
+  }
+
+  trackedContentOf(path: string, omitted: readonly string[] = []): Files {
+    const isTracked = (name: string): boolean => this.isCheckout && this.tracked.has(this.resolve(path, name));
+    return new Map([...this.contentOf(path, omitted)].filter(([name]) => isTracked(name)));
   }
 
   gitStateOf(path: string, omitted: readonly string[]): 'tracked' | 'untracked' | 'unversioned' {
     if (!this.isCheckout) return 'unversioned';
-    const names = [...this.contentOf(path, omitted).keys()];
-    const isTracked = names.length > 0 && names.every((name) => this.tracked.has(this.resolve(path, name)));
-    return isTracked ? 'tracked' : 'untracked';
+    const { size } = this.trackedContentOf(path, omitted);
+    return size > 0 && size === this.contentOf(path, omitted).size ? 'tracked' : 'untracked';
   }
 }

@@ -1,10 +1,24 @@
 /** The steps of deploy/application/files.sh and data.sh. All files have the modes of the umask 022. */
-import { digestOf, type Files } from '../file-system.ts';
+import { digestOf, type Files, type FileSystem } from '../file-system.ts';
 import { section } from '../report.ts';
 import { CommandFailure } from '../world.ts';
 import type { Steps } from './command.ts';
 
+/** The owner and the group of the workstation's files. */
+const userId = 1000;
+
 const bytesOf = (files: Files): number => [...files.values()].join('').length;
+
+/** Returns the outermost names of data within a directory, except the empty ones. */
+function presentDataIn(files: FileSystem, root: string, directory: string): readonly string[] {
+  return files.list(`${root}/${directory}`).flatMap((part) => {
+    const name = `${directory}/${part}`;
+    const entry = files.entryAt(`${root}/${name}`);
+    if (entry === undefined) return presentDataIn(files, root, name);
+    if (entry.type === 'directory') return files.list(`${root}/${name}`).length > 0 ? name : [];
+    return entry.type === 'link' || entry.content !== '' ? name : [];
+  });
+}
 
 export const pathSteps: Steps = {
   describe_file({ world: { workstation }, script }, _host, index, path, _mebibytesMax, _entriesMax, ...omitted) {
@@ -35,16 +49,20 @@ export const pathSteps: Steps = {
     for (const name of names) world.host(host).files.remove(`${directory}/${name}`);
   },
 
-  inspect_path({ world: { workstation } }, _host, index, path, ...omitted) {
-    if (!workstation.files.exists(path)) return section(`path ${index} absent directory`);
+  inspect_path({ world: { workstation }, script }, _host, index, path, ...omitted) {
+    const report = (facts: string, newerFacts: string): string =>
+      section(`path ${index} ${facts}${script.reportVersion >= 5 ? ` ${newerFacts}` : ''}`);
+    if (!workstation.files.exists(path)) return report('absent directory', 'none 755 0 0');
     const isFile = workstation.files.isFile(path);
     const files = workstation.contentOf(path, omitted);
     const isEmpty = isFile ? bytesOf(files) === 0 : files.size === 0;
     const content = isEmpty ? 'empty' : workstation.gitStateOf(path, omitted);
-    return section(`path ${index} ${content} ${isFile ? 'file' : 'directory'}`);
+    const tracking = !isEmpty && workstation.trackedContentOf(path).size > 0 ? 'in-git' : 'none';
+    const [type, mode] = isFile ? ['file', 644] : ['directory', 755];
+    return report(`${content} ${type}`, `${tracking} ${mode} ${userId} ${userId}`);
   },
 
-  list_data({ world }, host, _image, ...names) {
+  list_data({ world, script, file }, host, _image, ...names) {
     const { files, dockerDirectory } = world.host(host);
     const lines = names.flatMap((name) => {
       const path = `${dockerDirectory}/${name}`;
@@ -55,7 +73,9 @@ export const pathSteps: Steps = {
       if (entry === undefined || isBehindLink) return [];
       return `${bytesOf(files.read(path)) > 0 ? 'filled' : 'empty'} ${name}`;
     });
-    return section(`data ${host}`, [dockerDirectory, ...lines]);
+    const present =
+      script.reportVersion >= 5 ? presentDataIn(files, dockerDirectory, `portolan-data/${file.name}`) : [];
+    return section(`data ${host}`, [dockerDirectory, ...present.map((name) => `present ${name}`), ...lines]);
   },
 
   create_data({ world }, host, _image, root, name, template) {
@@ -63,6 +83,13 @@ export const pathSteps: Steps = {
     const path = `${root}/${name}`;
     if (world.workstation.files.isFile(template) && !files.exists(path)) files.write(path, '');
     else files.createDirectory(path);
+  },
+
+  seed_data({ world }, host, _image, root, name, template, ...omitted) {
+    const { files } = world.host(host);
+    const path = `${root}/${name}`;
+    if (files.entryAt(path) !== undefined) return;
+    files.writeAll(path, new Map([...world.workstation.trackedContentOf(template, omitted), ...files.read(path)]));
   },
 
   link_data({ world }, host, _image, root, name, hostPath) {
