@@ -29,6 +29,8 @@ source "$repository/deploy/application/build-context.sh"
 source "$repository/deploy/application/files.sh"
 # shellcheck source=deploy/application/data.sh
 source "$repository/deploy/application/data.sh"
+# shellcheck source=deploy/application/contents.sh
+source "$repository/deploy/application/contents.sh"
 # shellcheck source=deploy/application/steps.sh
 source "$repository/deploy/application/steps.sh"
 # shellcheck source=deploy/application/connections.sh
@@ -119,6 +121,7 @@ lock_and_examine() {
   # A dry run needs the lock too, because its pulls and builds would change the images of a running deployment.
   acquire_lock
   choose_planner "${1:-}"
+  [ "$planner_release" != 6 ] || say "Warning: the agents are too old for some checks that protect data. Run '$host_command upgrade'."
   examine
 }
 

@@ -34,7 +34,7 @@ rollout also take these:
   --force-recreate           Also replace the containers that have not changed
   --pull=POLICY              Pull the images always, if they are missing, or never
   --build, --no-build        Build each image that can be built, or none
-  --confirm-volumes=SERVICE  Let a service with a writable volume get another host or another volume
+  --confirm-volumes=SERVICE  Let a service get another host or volume, even without its data
   --ignore-unlisted          Ignore the members of the cluster that the list of hosts lacks
   --remove-orphans           Remove the services that are no longer in the file
   --skip-host=HOST           Leave out a host that does not respond
@@ -44,7 +44,7 @@ The other options have the meanings that they have in Compose, and --host select
 
   For ps:    --format=table|json
   For logs:  --host, --follow (-f, so write --file for a file), --since, --until, --tail, --timestamps
-  For exec:  --host, --env, --user, --workdir, -T, --index, --privileged, --detach
+  For exec:  --host, --env, --user, --workdir, -T, --index, --privileged, --detach, --strict
   For run:   --host, --env, --user, --workdir, -T, --entrypoint, --pull, --build, --no-build, --strict
 
 HOST is an SSH destination, such as 10.0.0.11 or admin@10.0.0.11. Environment variables:

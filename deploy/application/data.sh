@@ -24,6 +24,16 @@ git_state() (
   if [ -z "$(first_of --others)" ] && [ -n "$(first_of --cached)" ]; then echo tracked; else echo untracked; fi
 )
 
+# Prints the names that Git tracks within a directory. Usage: tracked_files PATH [OMITTED_PART...]
+tracked_files() (
+  pathspecs=(.)
+  cd -- "$1" 2>/dev/null || exit 0
+  for part in "${@:2}"; do pathspecs+=(":(exclude,literal)$part"); done
+  { git ls-files -z --recurse-submodules -- "${pathspecs[@]}" 2>/dev/null || true; } | while IFS= read -r -d '' name; do
+    [[ ! -e $name && ! -L $name ]] || printf './%s\n' "$name" 2>/dev/null || break
+  done
+)
+
 # An unreadable directory may have content. Usage: is_empty_path PATH [OMITTED_PART...]
 is_empty_path() {
   local omitted=("${@:2}")
@@ -33,7 +43,7 @@ is_empty_path() {
 
 # Usage: step_inspect_path - INDEX PATH [OMITTED_PART...]
 step_inspect_path() {
-  local content=empty type=directory parent=$3
+  local content=empty type=directory files=none parent=$3 ownership
   require_mounted_path "$3"
   [ ! -f "$3" ] || type='file'
   if [ ! -e "$3" ]; then
@@ -42,8 +52,10 @@ step_inspect_path() {
     if [ -x "$parent" ]; then content=absent; else content=untracked; fi
   elif ! is_empty_path "${@:3}"; then
     content=$(git_state "${@:3}")
+    [[ $content != tracked && -z $(tracked_files "$3" | grep -vE "$placeholders" | head -n 1) ]] || files=in-git
   fi
-  section "path $2 $content $type"
+  ownership=$(print_skeleton "$3" 2>/dev/null | awk 'NR == 1 { print $2, $3, $4 }') || true
+  section "path $2 $content $type $files $ownership"
 }
 
 # Runs a script that reads /portolan-data, unless the host has no such directory. The first line of the output is the
@@ -64,12 +76,14 @@ read_data() {
 # Usage: step_list_data HOST AGENT_IMAGE NAME...
 step_list_data() {
   local listed
-  listed=$(read_data "$1" "$2" 'for name; do
+  listed=$(read_data "$1" "$2" 'find "$1" -mindepth 1 ! -perm '$parent_mode' -prune ! -empty -printf "present %p\n" 2>/dev/null || true
+    shift
+    for name; do
       if [ -L "$name" ]; then printf "link %s\t%s\n" "$name" "$(readlink "$name")" && continue; fi
       [ -e "$name" ] && [ "$(stat -c %a "$name")" != '$parent_mode' ] || continue
       if [ -n "$(find "$name" ! -type d ! -empty -print -quit)" ]; then state=filled; else state=empty; fi
       printf "%s %s\n" $state "$name"
-    done' "${@:3}") || return 0
+    done' "portolan-data/$project" "${@:3}") || return 0
   section "data $1" "$listed"
 }
 
@@ -88,16 +102,16 @@ print_skeleton() {
   fi
 }
 
-# Usage: create_from_skeleton HOST AGENT_IMAGE DOCKER_DIRECTORY NAME
-create_from_skeleton() {
-  run_file_helper "$1" "$2" "--volume=$3/portolan-data:/portolan-data" \
-    sh -c "$(cat "$repository/deploy/application/create-data.sh")" sh "/$4" "$parent_mode"
+# Usage: create_from skeleton|archive HOST AGENT_IMAGE DOCKER_DIRECTORY NAME
+create_from() {
+  run_file_helper "$2" "$3" "--volume=$4/portolan-data:/portolan-data" \
+    sh -c "$(cat "$repository/deploy/application/create-data.sh")" sh "/$5" "$parent_mode" "$1"
 }
 
 # Records where the data is, so that it is also found without its container.
 # Usage: step_link_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME HOST_PATH
 step_link_data() {
-  printf 'link - - - %s\n' "$5" | create_from_skeleton "$@" ||
+  printf 'link - - - %s\n' "$5" | create_from skeleton "$@" ||
     say "Warning: $5 was not recorded on $1, so a deployment after 'remove' would not find it."
 }
 
@@ -108,5 +122,30 @@ step_create_data() {
   require_lock
   require_mounted_path "$5"
   say "$1: creating $3/$4"
-  print_skeleton "$5" | create_from_skeleton "$@" || die "cannot create $3/$4 on $1"
+  print_skeleton "$5" | create_from skeleton "$@" || die "cannot create $3/$4 on $1"
+}
+
+# Prints an archive of the tracked files and their directories. Its end confirms that it is complete, as for a copy.
+# Usage: print_tracked_archive PATH [OMITTED_PART...]
+print_tracked_archive() {
+  if [ ! -d "$1" ]; then
+    COPYFILE_DISABLE=1 tar -chf - -C "${1%/*}/" "./${1##*/}" && printf 'complete file'
+    return
+  fi
+  tracked_files "$@" | LC_ALL=C awk -F / -v placeholders="$placeholders" '
+    BEGIN { print "." }
+    {
+      directory = "."
+      for (part = 2; part < NF; part++) if (!is_listed[directory = directory "/" $part]++) print directory
+      if ($0 !~ placeholders) print
+    }' | (cd -- "$1" && COPYFILE_DISABLE=1 tar -cf - --no-recursion -T -) && printf 'complete tree'
+}
+
+# Usage: step_seed_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME PATH [OMITTED_PART...]
+step_seed_data() {
+  stop_if_interrupted
+  require_lock
+  require_mounted_path "$5"
+  say "$1: creating $3/$4 with the files that Git tracks"
+  print_tracked_archive "${@:5}" | create_from archive "$@" || die "cannot create $3/$4 on $1"
 }

@@ -21,9 +21,9 @@ require_permitted_step() {
   declare -F "step_$1" >/dev/null || reject_plan "the step '$1'"
   # The other arguments of these steps are text that never becomes an option.
   case $1 in
-    advise | print | qualify_result | describe_file | inspect_path | normalize_context) return ;;
+    advise | print | qualify_result | describe_file | inspect_path | list_local_contents | normalize_context) return ;;
     set_additions) checked=("$2" "${@:4}") ;;
-    compare_content | compare_variable | run_hook | copy_file | *_data | create_mount_points) checked=("$2" "$3") ;;
+    compare_content | compare_variable | run_hook | copy_file | *_data | list_contents | create_mount_points) checked=("$2" "$3") ;;
   esac
   for word in ${checked[@]+"${checked[@]}"}; do
     [[ ! $word =~ $option || "$1 $word" =~ ^up\ --(force-recreate|no-recreate|no-start|scale=[^[:space:]]+)$ ]] ||

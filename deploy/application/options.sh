@@ -15,7 +15,7 @@ known_options() {
   case $command in
     ps) echo "$files -f= --format= -a --all" ;;
     logs) echo "$files --host= -f --follow --since= --until= -n= --tail= -t --timestamps --no-color" ;;
-    exec) echo "$files -f= $task --index= --privileged -d --detach" ;;
+    exec) echo "$files -f= $task --strict --no-strict --index= --privileged -d --detach" ;;
     run) echo "$files -f= $task $planning --entrypoint= --rm --no-deps" ;;
     *) echo "$files -f= $planning --force-recreate --remove-orphans --dry-run" ;;
   esac

@@ -5,7 +5,7 @@ plan_options=()
 # The command that runs the planner, and the hosts that may run it.
 planner=() planner_hosts=()
 # The minor version of the planner, and the lowest one that knows the options. 0.4.0 cannot verify a deployment.
-planner_release=6 planner_release_min=4
+planner_release=7 planner_release_min=4
 # If the planner must not see the whole file, this array holds the only service that it gets.
 excerpt=()
 # The sections that describe the hosts.
@@ -15,7 +15,7 @@ start_time=$(date +%s)
 # The number of a host's independent steps that run at once. By default, sshd permits 10 sessions on a connection.
 lane_count=4
 
-# Adds options that only the planner of this version knows.
+# Adds options that planners before 0.6.0 do not know.
 require_planner_option() { plan_options+=("$@") planner_release_min=6; }
 
 # A server is already trusted with the cluster's keys. Any other host may see only the services that it will run.
@@ -38,9 +38,10 @@ find_planner_hosts() {
   for name in "${agents[@]}"; do ! may_plan "$name" "$@" || planner_hosts+=("$name"); done
 }
 
-# The options in the planner's help show its version.
+# The planner's help shows its version.
 is_planner_sufficient() {
   case $("${planner[@]}" deployment-plan -help </dev/null 2>&1) in
+    *'Report format: '*) planner_release=7 ;;
     *-no-build*) planner_release=6 ;;
     *-derive*) planner_release=5 ;;
     *-prepare*) planner_release=4 ;;
@@ -82,6 +83,7 @@ choose_planner() {
   if [ "$planner_release_min" = 4 ] && { [[ $command == removal || -n $removes_orphans$skipped_hosts ]] || needs_derivation; }; then
     planner_release_min=5
   fi
+  ! states_roles || planner_release_min=7
   for name in ${planner_hosts[@]+"${planner_hosts[@]}"}; do
     [ "$name" = "$lock_host" ] || continue
     use_host "$name" "$@"
@@ -111,7 +113,7 @@ choose_inspecting_planner() {
 }
 
 print_report() {
-  section version 4
+  section version 5
   section workstation "$(echo "program $program" && echo "time $start_time" && print_project_directories && print_task)"
   report_input ${excerpt[@]+"${excerpt[@]}"}
   printf '%s\n' "$absent_sections" "$report" '### end'

@@ -1,6 +1,8 @@
 /** Reads a report into what every plan starts from, and gives each plan its common form. */
 import { type Call, findCalls } from './calls/calls.ts';
+import { checkCluster } from './checks/cluster-check.ts';
 import { checkBlock } from './checks/derivation-checks.ts';
+import { checkStatedRoles } from './checks/role-checks.ts';
 import { type Host, readHosts } from './input/hosts.ts';
 import { formerService, type Project, readProject } from './input/project.ts';
 import { linesOf, Report, ReportError } from './input/report.ts';
@@ -21,7 +23,7 @@ export interface Plan {
   readonly rows: readonly (readonly string[])[];
   /** The path, the host and the number of bytes of each file or directory that is copied. */
   readonly copies: readonly (readonly string[])[];
-  /** Each writable relative path, its host, and what is mounted for it. */
+  /** Each volume or relative path, its host, and what it holds. */
   readonly paths: readonly (readonly string[])[];
   readonly steps: readonly (Step | PreparationStep)[];
 }
@@ -54,6 +56,9 @@ export function examine(text: string, request: Request, phase: Situation['phase'
   if (situation.project.block !== undefined && report.version < derivingVersion)
     throw new ReportError('The file has the block x-portolan, which needs a newer cluster.sh. Update the clone.');
   checkBlock(situation);
+  checkStatedRoles(asWritten);
+  // A deployment refuses each unknown host by itself.
+  if (request.service !== undefined || request.removal === 'application') checkCluster(situation, true);
   const placements = situation.refusals.length > 0 ? [] : place(situation);
   const calls = findCalls(situation, placements);
   return { report, situation, placements, calls };

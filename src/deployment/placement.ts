@@ -259,7 +259,7 @@ function select(situation: Situation, sites: readonly Site[], names: readonly st
       refusals.push(`${subject} does not respond. To leave it out, add --skip-host=${name}`);
     else {
       refusals.push(
-        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "${situation.workstation.hostCommand} add".`,
+        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "${situation.workstation.hostCommand} add". For another cluster, set PORTOLAN_CLUSTER_DIR in your shell.`,
       );
     }
     return [];

@@ -3,7 +3,7 @@ import { groupBy } from '../views/index.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, warnOfChangedVolumes, warnOfOtherProjects } from './checks/host-checks.ts';
-import { checkChoices, checkImages, describeSkippedBuilds } from './checks/image-checks.ts';
+import { checkChoices, checkImages, describeSkippedBuilds, warnOfUpgradingTakeover } from './checks/image-checks.ts';
 import { checkOrphans, warnOfRemovedNames } from './checks/orphan-checks.ts';
 import {
   checkDataListings,
@@ -23,11 +23,15 @@ import {
   warnOfEmptyRemoval,
 } from './checks/project-checks.ts';
 import { checkProxyRoutes } from './checks/proxy-checks.ts';
+import { warnOfReadOnlyDirectories, warnOfUndeliveredContent, warnOfUnwritableData } from './checks/role-checks.ts';
 import { warnOfUnknownKeys } from './checks/service-keys.ts';
 import { checkSocketProxies } from './checks/socket-proxy-checks.ts';
 import { checkHostsKey, warnOfMisspelledLabels } from './checks/spelling-checks.ts';
-import { checkVolumes } from './checks/volume-checks.ts';
 import { checkWriters } from './checks/writer-checks.ts';
+import { guardData } from './data/guard.ts';
+import { mountRows } from './data/rows.ts';
+import { contentsSteps, volumeSurveySteps } from './data/survey.ts';
+import { warnOfUnmountedData } from './data/unmounted.ts';
 import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, describingSteps, mountPointSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';
@@ -41,8 +45,8 @@ import {
 } from './images/steps.ts';
 import { shortIdOf } from './input/images.ts';
 import { pathSurveySteps } from './paths/relative-paths.ts';
-import { dataSteps, linkSteps, pathRows } from './paths/steps.ts';
-import type { Request, Situation } from './placement.ts';
+import { dataSteps, linkSteps } from './paths/steps.ts';
+import type { Request, Site, Situation } from './placement.ts';
 import type { Action } from './steps/action.ts';
 import { finalConnections, portChecks, requirementSteps } from './steps/connections.ts';
 import { warnOfAvoidableDowntime } from './steps/convergence.ts';
@@ -64,7 +68,11 @@ function nextRound(examination: Examination): readonly PreparationStep[] {
   const isDue = (round: Round): boolean => report.find('completed', round) === undefined;
   const survey =
     situation.workstation.hasCurrentScript && isDue('survey')
-      ? [...pathSurveySteps(situation), ...imageSurveySteps(situation, placements)]
+      ? [
+          ...pathSurveySteps(situation),
+          ...volumeSurveySteps(situation, placements),
+          ...imageSurveySteps(situation, placements),
+        ]
       : [];
   if (survey.length > 0) return [...survey, ['complete_round', '-', 'survey']];
   check(examination);
@@ -76,6 +84,7 @@ function nextRound(examination: Examination): readonly PreparationStep[] {
     ...imageCopySteps(choices),
     ...auxiliaryImageSteps(situation, placements),
     ...preparationSteps(situation, placements, calls),
+    ...contentsSteps(situation, placements),
   ];
 }
 
@@ -115,11 +124,15 @@ export function planDeployment(report: string, request: Request): Plan {
   warnOfRemovedNames(situation, placements);
   for (const placement of placements) {
     checkImages(situation, placement);
+    warnOfUpgradingTakeover(situation, placement);
     warnOfCheckedPort(situation, placement);
     checkProxyRoutes(situation, placement);
     warnOfOtherProjects(situation, placement);
   }
-  const reservations = checkChoices(situation, choicesOf(situation, placements));
+  const reservations = [
+    ...checkChoices(situation, choicesOf(situation, placements)),
+    ...warnOfUndeliveredContent(situation, placements),
+  ];
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copies = readCopies(examination.report, situation, placements);
   const copying = copyingOf(situation.project, placements, copies);
@@ -140,7 +153,16 @@ export function planDeployment(report: string, request: Request): Plan {
     ...ports,
     ...(changes.length > 0 ? [...requirementSteps(situation, calls), ...changes] : finalSteps(examination)),
   ];
-  return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows, paths: pathRows(placements) };
+  const paths = mountRows(placements, startedBy(actions));
+  return { ...planOf(examination, steps), rows: actions.map(rowOf), copies: copying.rows, paths };
+}
+
+function startedBy(actions: readonly Action[]): (site: Site) => boolean {
+  const keyOf = ({ service, host }: Site): string => `${service.name} ${host.name}`;
+  const started = new Set(
+    actions.flatMap(({ site, steps }) => (steps.some(([kind]) => kind === 'up') ? keyOf(site) : [])),
+  );
+  return (site) => started.has(keyOf(site));
 }
 
 /** Plans what a one-off container needs on its host. Its own command shows whether its calls work. */
@@ -152,6 +174,7 @@ export function planTask(report: string, request: Request): Plan {
   const choices = choicesOf(situation, placements);
   checkChoices(situation, choices);
   situation.warnings.push(...describeSkippedBuilds(choices));
+  warnOfUndeliveredContent(situation, placements);
   const site = placements[0]?.targets[0];
   if (site === undefined || situation.refusals.length > 0) return planOf(examination, []);
   const copies = readCopies(examination.report, situation, placements);
@@ -222,10 +245,13 @@ function check({ situation, placements, calls }: Examination): void {
     const refusalCount = situation.refusals.length;
     checkRelativePaths(situation, placement);
     checkDataListings(situation, placement);
-    // The correction of a path, such as ":ro", decides whether the service has data at all.
+    // The role of a path decides whether the service has data at all.
     const isUndecided = placement.service.mounts.some(({ unknownContent }) => unknownContent);
-    if (situation.refusals.length === refusalCount && !isUndecided) checkVolumes(situation, placement, placements);
+    if (situation.refusals.length === refusalCount && !isUndecided) guardData(situation, placement, placements);
+    warnOfUnmountedData(situation, placement);
+    warnOfUnwritableData(situation, placement);
   }
+  warnOfReadOnlyDirectories(situation, placements);
   checkUnknownContents(situation, placements);
   if (isTask) return;
   checkDependencies(situation, calls);

@@ -104,6 +104,8 @@ export const app: readonly Command[] = [
         '--index=NUMBER': 'Select one of several containers by its position in "app ps", from 1.',
         '--privileged': 'Give the command extended privileges.',
         '-d, --detach': 'Run the command in the background.',
+        '--strict': 'Refuse a Compose file that names only hosts of another cluster. This is the default.',
+        '--no-strict': 'Only warn about such a file.',
       }),
     },
   }),

@@ -12,6 +12,8 @@ export const deploymentPlan = command({
   description: [
     'Reads a resolved Compose file and the state of the hosts from standard input, and prints the steps of "cluster.sh deploy" or of another command for applications. The plan and the reasons for a refusal go to standard error. The script runs this command for you.',
     'A plan does not need a running agent. The command changes nothing, and does not store its input.',
+    // The script looks for this sentence.
+    'Report format: 5.',
   ],
   flags: {
     prepare: { kind: 'bool', help: 'Print the steps that pull and build the images, and that find what has changed.' },
@@ -84,7 +86,7 @@ export const deploymentPlan = command({
       if (refusals.length > 0) throw new CliError(refusals.map((text) => `${text}\n`).join('\n'));
       if (rows.length > 0) warn(formatTable([['SERVICE', 'HOST', 'ACTION', 'IMAGE'], ...rows]));
       if (copies.length > 0) warn(`\n${formatTable([['COPY', 'TO', 'BYTES'], ...copies])}`);
-      if (paths.length > 0) warn(`\n${formatTable([['PATH', 'HOST', 'MOUNTED AS'], ...paths])}`);
+      if (paths.length > 0) warn(`\n${formatTable([['VOLUME OR PATH', 'HOST', 'MOUNTED AS'], ...paths])}`);
       for (const text of warnings) warn(`Warning: ${text}`);
       for (const step of steps) out(formatStep(step));
       out('end');

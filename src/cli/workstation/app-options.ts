@@ -25,7 +25,7 @@ export const unlistedOption = options({
 });
 
 export const volumesOption = options({
-  '--confirm-volumes=SERVICE': 'Let a service with a writable volume get another host or another volume.',
+  '--confirm-volumes=SERVICE': 'Let a service get another host or volume, even without its data.',
 });
 
 export const rolloutOptions = {

@@ -4,7 +4,7 @@ import type { Choice } from '../images/choice.ts';
 import { laterTagOf } from '../images/policy.ts';
 import { keepsItsImage } from '../stores/recognition.ts';
 import { isImageId, shortIdOf } from '../input/images.ts';
-import { hostNames, type Placement, type Site, type Situation } from '../placement.ts';
+import { hostNames, isStateful, type Placement, type Site, type Situation } from '../placement.ts';
 import { choosesImagesOnce } from '../severity.ts';
 
 /** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
@@ -28,6 +28,19 @@ export function checkImages(situation: Situation, { service, targets }: Placemen
       const remedy = canBecomeStrict(situation) ? ' With --strict, they get the same one.' : '';
       warnings.push(`${hostNames(sites)} do not all have the same image under the name ${service.image}.${remedy}`);
     }
+  }
+}
+
+/** `docker compose up` has kept the image for as long as it has run the service, so the new one may be far ahead. */
+export function warnOfUpgradingTakeover({ workstation, warnings }: Situation, { service, targets }: Placement): void {
+  // An earlier script does not report who has created a container.
+  for (const { host, containers } of workstation.hasCurrentScript ? targets.filter(isStateful) : []) {
+    const id = host.images.get(service.image)?.id;
+    const old = containers.find((each) => !each.isDeployed && each.image === service.image && each.imageId !== id);
+    if (old === undefined || id === undefined) continue;
+    warnings.push(
+      `${service.name} has data from "docker compose up", and gets a newer image for ${service.image}, which may migrate that data. To keep its present image, restore the tag, and add --pull=missing --no-build:\n  docker -H ssh://${host.name} tag ${shortIdOf(old.imageId)} ${service.image}`,
+    );
   }
 }
 

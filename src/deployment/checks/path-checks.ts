@@ -1,8 +1,11 @@
 /** Checks the mounts whose sources Compose has resolved on the workstation. */
 import { posix } from 'node:path';
-import { formatFullList, shellQuote } from '../../views/index.ts';
+import { formatFullList } from '../../views/index.ts';
+import { uploadCommand } from '../data/copy-commands.ts';
+import { isCopy } from '../derivation/copies.ts';
+import { roleLine } from '../input/block.ts';
 import { overlap, pathWithin } from '../input/data-names.ts';
-import { agentImageOf, type ContainerMount } from '../input/hosts.ts';
+import type { ContainerMount } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import { hostNames, hostsLine, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
@@ -15,7 +18,7 @@ const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
   containers.flatMap(({ mounts }) => mounts);
 
 export function checkRelativePaths(situation: Situation, placement: Placement): void {
-  const { refusals, warnings } = situation;
+  const { refusals } = situation;
   const { service, targets } = placement;
   for (const mount of targets.length > 0 ? service.mounts : []) {
     const { relativePath, source, refusal, data } = mount;
@@ -25,11 +28,6 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
     if (data?.isAbsent && fileName.test(source) && targets.some(({ host }) => !host.volumes.has(source))) {
       findingsOf(situation, 'guess').push(
         `${relativePath} does not exist, so it becomes a directory, although it has the name of a file. Create the file or the directory, even if it stays empty.`,
-      );
-    }
-    if (mount.existing?.isTracked) {
-      warnings.push(
-        `${relativePath} stands for ${source} on the host, so your edits of it are not deployed. To mount a read-only copy instead, add --confirm-volumes=${service.name}`,
       );
     }
   }
@@ -45,13 +43,10 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
   if (all.length === 0) return;
   const outermost = all.filter(({ dataName }) => !all.some((other) => pathWithin(other.dataName, dataName)));
   const linesOf = (lines: readonly string[]): string => [...new Set(lines)].map((line) => `\n  ${line}`).join('');
-  const paths = formatFullList([...new Set(outermost.map(({ relativePath }) => relativePath!))]);
+  const paths = [...new Set(all.map(({ relativePath }) => relativePath!))];
   const cause = all.some(({ isVersioned }) => isVersioned)
     ? 'Git does not track it'
     : 'it is not in a Git checkout that you own';
-  const mounts = all
-    .filter(({ holdsData }) => holdsData)
-    .map(({ relativePath, target }) => `- ${relativePath}:${target}:ro`);
   const firstUses = outermost.filter((use) => outermost.find(({ dataName }) => dataName === use.dataName) === use);
   const moves = firstUses.flatMap(({ dataName, relativePath, site }) =>
     all
@@ -69,15 +64,11 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
           `\n${site.service.name} now keeps ${target} in ${source} on ${site.host.name}. To keep that data, restore its previous mount instead.`,
       ),
   );
-  const commands = firstUses.map(({ source, dataName, isFile, site: { host } }) => {
-    const [from, to] = [source, posix.join(host.dataRoot ?? '', dataName)].map((path) =>
-      isFile ? posix.dirname(path) : path,
-    );
-    const unpack = `run --rm -i -u 0 -v ${shellQuote(`${to}:/data`)} --entrypoint tar ${agentImageOf(host)} -xpf - -C /data --numeric-owner`;
-    return `tar -cf - -C ${shellQuote(from!)} ${isFile ? shellQuote(`./${posix.basename(source)}`) : '.'} | docker -H ssh://${host.name} ${unpack}`;
-  });
+  const commands = firstUses.map(({ source, dataName, isFile, site: { host } }) =>
+    uploadCommand(source, { host, location: posix.join(host.dataRoot ?? '', dataName) }, isFile),
+  );
   refusals.push(
-    `The content of ${paths} may be a local database, because it is mounted for writing, and ${cause}.${inUse.join('')}\nWhat the services only read is copied if you commit it, or add ":ro":${linesOf(mounts)}\nWhat they write is data. To start empty, move the content away. To take it along, copy it to its host once:${linesOf(commands)}${[...new Set(moves)].join('')}`,
+    `The content of ${formatFullList(paths)} may be configuration or a local database, because it is mounted for writing, and ${cause}.${inUse.join('')}\nState the role of each path. What the services only read is copied at each deployment:\n  ${roleLine('copy', ...paths)}\nWhat they write is data:\n  ${roleLine('data', ...paths)}\nData starts without your untracked files. To take them along, first copy them to its host:${linesOf(commands)}${[...new Set(moves)].join('')}`,
   );
 }
 
@@ -87,7 +78,13 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   const hasPath = (site: Site): boolean =>
     mount.existing
       ? [...site.host.dataLinks.values()].some((target) => overlap(target, mount.source)) ||
-        mountsOf(site.host).some(({ source, holdsData }) => holdsData && overlap(source, mount.source))
+        site.host.containers.some((each) =>
+          each.mounts.some(
+            ({ source, holdsData }) =>
+              overlap(source, mount.source) &&
+              (holdsData || (mount.statedRole && each.project === project.name && source !== '/')),
+          ),
+        )
       : mountsOf(site).some(({ source }) => source === mount.source);
   const lacking = targets.filter((site) => !hasPath(site));
   if (lacking.length === 0) return;
@@ -100,6 +97,12 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   if (project.block !== undefined && mount.section === undefined && !workstation.hasCurrentScript) {
     refusals.push(
       `${service.name} mounts ${mount.relativePath} for writing, which needs a newer cluster.sh. Update the clone. If the service only reads it, you can add ":ro" instead:\n  - ${mount.relativePath}:${mount.target}:ro`,
+    );
+    return;
+  }
+  if (mount.existing && mount.statedRole === undefined && lacking.length === targets.length) {
+    refusals.push(
+      `${service.name} mounts ${mount.relativePath}, which is ${path} on another host and is not copied to ${hostNames(lacking)}. To move it, state its role. The next plan then has the command that copies it:\n  ${roleLine('data', mount.relativePath!)}`,
     );
     return;
   }
@@ -119,11 +122,16 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
 /** Only a deployment records such a path, so the next one may not know of it. */
 export function warnOfRemainingPaths({ request, warnings }: Situation, { service, leaving }: Placement): void {
   for (const site of request.removal === 'application' ? leaving : []) {
-    for (const { source, target } of mountsOf(site).filter((each) => each.holdsData && each.source.startsWith('/'))) {
+    // Data within Docker's present directory is found again.
+    const isElsewhere = (mount: ContainerMount): boolean =>
+      mount.location.startsWith('/') &&
+      !isCopy(mount) &&
+      mount.location !== `${site.host.copies?.root}/${mount.source}`;
+    for (const { location, target } of mountsOf(site).filter(isElsewhere)) {
       const path = service.mounts.find((each) => each.target === target)?.relativePath;
       if (path === undefined) continue;
       warnings.push(
-        `The data of ${path} stays in ${source} on ${site.host.name}. If a later plan shows another place, write that path in the file.`,
+        `The data of ${path} stays in ${location} on ${site.host.name}. If a later plan shows another place, write that path in the file.`,
       );
     }
   }

@@ -4,9 +4,9 @@
  * image, its files and the host, so moving one service restarts no other.
  */
 import { lanRouteOf } from '../calls/default-route.ts';
+import { locationOf } from '../data/places.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
-import { dataPathOf } from '../paths/steps.ts';
 import type { Site } from '../placement.ts';
 import { type Copies, copyPathOf } from './copies.ts';
 import { portLabelsOf } from './port-labels.ts';
@@ -38,14 +38,14 @@ export function additionsOf(host: Host, sites: readonly Site[], copies: Copies):
     const replaced = (definition.volumes ?? []).flatMap((entry, index) => {
       const mount = mounts[index]!;
       if (mount.isCopied) return { ...entry, source: pathOf(mount), read_only: true };
-      if (mount.data !== undefined) return { ...entry, source: dataPathOf(host, mount) };
+      if (mount.data !== undefined) return { ...entry, source: locationOf(host, mount) };
       return mount.existing && mount.source !== entry.source ? { ...entry, source: mount.source } : [];
     });
     const nested = mounts
       .filter(({ isNested }) => isNested)
       .map((each) => ({
         type: 'bind',
-        source: dataPathOf(host, each),
+        source: locationOf(host, each),
         target: each.target,
         read_only: !each.holdsData,
       }));

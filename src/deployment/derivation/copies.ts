@@ -11,7 +11,7 @@ import type { PreparationStep, Step } from '../steps/step.ts';
 const directoryName = 'portolan-files';
 /** The limits of one file or directory, in MiB and in entries. Each deployment reads all of it, and images suit more. */
 const mebibytesMax = 64;
-const entriesMax = 10_000;
+export const entriesMax = 10_000;
 
 /** A file or a directory of the workstation. */
 interface Copy {

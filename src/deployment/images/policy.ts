@@ -19,9 +19,6 @@ export interface Holding {
 /** The units of a policy such as `every_12h`, in ms. */
 const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
-/** Files have these policies beside `build` to keep Compose from pulling an image that is in no registry. */
-const localPolicies = new Set(['never', 'missing', 'if_not_present']);
-
 /** Returns the image that had this name before any pull or build. It prefers a host that runs the service, and then the newest image. */
 export function presentImageOf({ service, sites }: Source): Holding | undefined {
   const platform = service.definition.platform?.replace('x86_64', 'amd64').replace('aarch64', 'arm64');
@@ -46,8 +43,7 @@ export function acquisitionOf(situation: Situation, source: Source): Acquisition
 
   const present = presentImageOf(source)?.image;
   const policy = request.pull ?? stated;
-  if (canBuild && isBuiltDespitePolicy(situation, source)) return 'build';
-  const isBuiltByDefault = canBuild && stated === undefined;
+  const isBuiltByDefault = canBuild && (stated === undefined || isBuiltDespitePolicy(situation, source));
   if (name === undefined || policy === 'build')
     return canBuild && (isBuiltByDefault || policy === 'build' || present === undefined) ? 'build' : 'none';
 
@@ -71,12 +67,14 @@ export function acquisitionOf(situation: Situation, source: Source): Acquisition
   return mustPull ? 'pull' : 'try_pull';
 }
 
-/** Whether the project has built the running image under this name, so that its source is what the user releases. */
+/**
+ * Files have a policy such as `never` beside `build` to keep Compose from pulling an image that is in no registry. The
+ * user releases the source if the project has built the running image under this name.
+ */
 function isBuiltDespitePolicy(situation: Situation, source: Source): boolean {
   const { request, project } = situation;
   const { image, definition } = source.service;
-  if (choosesImagesOnce(situation) || !localPolicies.has(definition.pull_policy ?? '') || request.pull === 'always')
-    return false;
+  if (choosesImagesOnce(situation) || [definition.pull_policy, request.pull].includes('always')) return false;
   const isOwnBuild = ({ builtBy }: Image): boolean => builtBy === project.name;
   const present = presentImageOf(source)?.image;
   if (present === undefined || !isOwnBuild(present) || laterTagOf(situation, source) !== undefined) return false;

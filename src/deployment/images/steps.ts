@@ -89,7 +89,7 @@ export function imageCopySteps(choices: readonly Choice[]): readonly Preparation
 
 /** The image of a hook or of a mount must be there before the old container is removed. */
 export function auxiliaryImageSteps(
-  { request }: Situation,
+  situation: Situation,
   placements: readonly Placement[],
 ): readonly PreparationStep[] {
   return placements.flatMap(({ service: { definition, mounts }, targets }) => {
@@ -97,7 +97,9 @@ export function auxiliaryImageSteps(
       ...(definition.pre_start ?? []).flatMap(({ image }) => image ?? []),
       ...mounts.flatMap(({ type, source }) => (type === 'image' ? source : [])),
     ].filter((image) => !placements.some(({ service }) => service.name === image));
-    const ifMissing = (request.pull ?? definition.pull_policy) === 'never' ? 'never' : 'pull';
+    // A policy beside `build` is usually meant for the built image.
+    const stated = definition.build === undefined || choosesImagesOnce(situation) ? definition.pull_policy : undefined;
+    const ifMissing = (situation.request.pull ?? stated) === 'never' ? 'never' : 'pull';
     return targets.flatMap(({ host }) =>
       images.map((image) => ['provide_image', host.name, image, ifMissing] as const),
     );

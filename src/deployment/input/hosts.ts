@@ -1,6 +1,8 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
+import { posix } from 'node:path';
 import { type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
 import { areFilesOfDeployment, portOriginOf } from '../../host/registrator/index.ts';
+import { type ContentsByPath, readContents } from './contents.ts';
 import { withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
@@ -64,8 +66,10 @@ export interface PrivatePort {
 }
 
 export interface ContainerMount {
-  /** The name of the volume, or the path on the host. */
+  /** The name of the volume or of the data, or else the path on the host. */
   readonly source: string;
+  /** The name of the volume, or the whole path on the host. */
+  readonly location: string;
   readonly target: string;
   readonly holdsData: boolean;
   readonly isAnonymous: boolean;
@@ -80,6 +84,8 @@ export interface Container {
   readonly isOneOff: boolean;
   /** Whether the script is known to have created it, and not a command that the user has given to Compose. */
   readonly isDeployed: boolean;
+  /** The directory of its first Compose file. */
+  readonly directory: string;
   readonly image: string;
   readonly imageId: string;
   /** The state of its `healthcheck`, if it has one. */
@@ -133,6 +139,9 @@ export interface Host {
   readonly dataRoot: string | undefined;
   /** The targets of the names that are symbolic links. */
   readonly dataLinks: ReadonlyMap<string, string>;
+  /** The names of all of the project's data, also of paths that the file no longer has. */
+  readonly allData: readonly string[];
+  readonly contents: ContentsByPath;
   /** The volumes that are known not to be empty. Compose creates all volumes of a project on each of its hosts. */
   readonly filledVolumes: ReadonlySet<string>;
   /** Whether {@link filledVolumes} is known. */
@@ -185,6 +194,8 @@ export function readHosts(report: Report): readonly Host[] {
       name,
       dataRoot,
       dataLinks: new Map(links.map(([, dataName, target]) => [dataName!, target!])),
+      allData: data.flatMap((line) => /^present (.*)/.exec(line)?.[1] ?? []),
+      contents: readContents(report, name),
       aliases: [],
       filledVolumes,
       isMeasured: report.find('volume-sizes', name) !== undefined,
@@ -255,6 +266,7 @@ function containerOf(
     service: inspected.service,
     isOneOff: inspected.oneOff?.toLowerCase() === 'true',
     isDeployed: areFilesOfDeployment(inspected.configFiles ?? ''),
+    directory: posix.dirname((inspected.configFiles ?? '').split(',')[0]!),
     health: state.Health?.Status,
     image: inspected.image,
     imageId: inspected.imageId,
@@ -267,6 +279,7 @@ function containerOf(
     startedMs: Date.parse(state.StartedAt),
     mounts: (inspected.mounts ?? []).map((mount) => ({
       source: mount.Name ?? withDataName(inspected.project, mount.Source ?? ''),
+      location: mount.Name ?? mount.Source ?? '',
       target: mount.Destination,
       holdsData: isDataMount(mount),
       isAnonymous: /^[0-9a-f]{64}$/.test(mount.Name ?? ''),

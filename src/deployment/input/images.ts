@@ -20,6 +20,7 @@ interface Config {
   readonly [setting: string]: unknown;
   readonly Volumes?: object | null;
   readonly ExposedPorts?: object | null;
+  readonly User?: string;
   readonly Env?: readonly string[] | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
 }
@@ -45,6 +46,7 @@ export interface Image {
   readonly ports: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly environment: readonly string[];
+  readonly user: string;
   readonly createdMs: number;
   /** The final report of a host's images lacks the remaining facts. */
   readonly tags: readonly string[];
@@ -93,6 +95,7 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
     ports: Object.keys(config?.ExposedPorts ?? {}),
     labels,
     environment: config?.Env ?? [],
+    user: config?.User ?? '',
     createdMs: Date.parse(created ?? '') || 0,
     tags: tags ?? [],
     taggedMs,

@@ -2,7 +2,7 @@
 import { parse } from 'yaml';
 import { isDataMount } from '../../base/lib/index.ts';
 import { withDataName } from './data-names.ts';
-import { type Block, readBlock } from './block.ts';
+import { type Block, readBlock, type StatedRole } from './block.ts';
 import { linesOf, type Report, ReportError } from './report.ts';
 
 type Dictionary<T> = Readonly<Record<string, T>>;
@@ -38,6 +38,8 @@ interface ServiceDefinition {
   readonly restart?: string;
   readonly container_name?: string;
   readonly hostname?: string;
+  readonly user?: string;
+  readonly group_add?: readonly (string | number)[];
   readonly provider?: object;
   readonly entrypoint?: unknown;
   readonly command?: unknown;
@@ -102,11 +104,29 @@ interface ProjectDefinition {
   readonly volumes?: Dictionary<{
     readonly name?: string;
     readonly external?: boolean;
+    readonly driver?: string;
     readonly driver_opts?: { readonly device?: string; readonly o?: string };
   } | null>;
   readonly networks?: Dictionary<Partial<Network> | null>;
   readonly configs?: FileDefinitions;
   readonly secrets?: FileDefinitions;
+}
+
+/** The mode, the owner and the group of a path on the workstation. */
+export interface Ownership {
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** What a host that lacks some data creates for it. */
+interface NewData {
+  /** The path on the workstation that gives it its mode and owner. */
+  readonly template: string;
+  readonly isAbsent: boolean;
+  readonly ownership: Ownership | undefined;
+  /** Whether it starts with the files that Git tracks at that path. */
+  readonly isSeeded: boolean;
 }
 
 export interface Mount {
@@ -115,25 +135,34 @@ export interface Mount {
   readonly source: string;
   readonly target: string;
   readonly holdsData: boolean;
+  /** The source of a bind mount that the file gives as an absolute path. */
+  readonly writtenSource?: string;
   /** The path as the file has it, if Compose has resolved it against a directory of the workstation. */
   readonly relativePath?: string;
   /** The top-level section that has the path, if it is not in the service's `volumes`. */
   readonly section?: 'configs' | 'secrets' | 'volumes';
   /** The name of the config or the secret. */
   readonly key?: string;
+  /** Whether a driver keeps the volume's files elsewhere, so that even a new volume may have some. */
+  readonly hasDriver?: boolean;
   /** Whether the derivation copies the source to the service's hosts, and mounts it read-only. */
   readonly isCopied?: boolean;
   /** paths/roles.ts sets the remaining properties. This one shows that the file lacks `:ro` for a copy. */
   readonly wasWritable?: boolean;
+  readonly statedRole?: StatedRole | undefined;
+  /** The name that the path has as data, whatever its role. */
+  readonly dataName?: string;
+  /** It is set if the workstation has files at the path. */
+  readonly localContent?: 'tracked' | 'untracked' | undefined;
   /** The parts of a directory that its copy lacks. */
   readonly omitted?: readonly string[];
   readonly isFile?: boolean;
-  /** It is set if the source names data on the host. The workstation's path is the template for its mode and owner. */
-  readonly data?: { readonly template: string; readonly isAbsent: boolean };
+  /** It is set if the source names data on the host. */
+  readonly data?: NewData;
   /** Whether the file lacks this mount, which puts data into its place within a copy. */
   readonly isNested?: boolean;
   /** It is set if the source is the path that `docker compose up` has mounted. A link under that name records it. */
-  readonly existing?: { readonly linkName: string | undefined; readonly isTracked: boolean };
+  readonly existing?: { readonly linkName: string | undefined };
   /** It is set if the path is neither empty nor tracked, and no host has its data. */
   readonly unknownContent?: { readonly dataName: string; readonly isVersioned: boolean };
   /** The reason why the path cannot change between data and copy. */
@@ -303,13 +332,15 @@ function volumesOf(name: string, resolved: ProjectDefinition, unresolved: Projec
       const bind = {
         ...mount,
         ...path,
-        source: path.relativePath === undefined ? withDataName(resolved.name, source) : source,
+        ...(path.relativePath === undefined && { source: withDataName(resolved.name, source), writtenSource: source }),
       };
       return read_only === true ? copied(bind, resolved) : bind;
     }
     const { device, o = '' } = unresolved.volumes?.[source]?.driver_opts ?? {};
+    const { driver = 'local' } = resolved.volumes?.[source] ?? {};
     return {
       ...mount,
+      hasDriver: driver !== 'local' || device !== undefined,
       source: resolved.volumes?.[source]?.name ?? source,
       ...(/\bbind\b/.test(o) && { ...relative(device), section: 'volumes' }),
     };

@@ -37,6 +37,7 @@ const kinds = [
   'capabilities',
   'path',
   'data',
+  'contents',
   'file',
   'copies',
 ] as const;

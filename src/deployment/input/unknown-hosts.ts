@@ -4,6 +4,7 @@ import { parseJson, type Report } from './report.ts';
 /** A host whose containers the script could not list. */
 export interface UnknownHost {
   readonly name: string;
+  readonly address?: string;
   readonly cause: 'unreachable' | 'skipped' | 'unlisted' | 'failed';
   /** The containers with services that the cluster knows there. It is undefined if nothing is known. */
   readonly containerNames?: readonly string[];
@@ -51,7 +52,13 @@ export function readUnknownHosts(report: Report): readonly UnknownHost[] {
     if (cause === 'unlisted' && member?.reportAgeMs === null && containerNames.length === 0) continue;
     const projects = (member?.deployed ?? []).map(({ project }) => project);
     const hasReport = typeof member?.reportAgeMs === 'number';
-    hosts.add({ name, cause, ...(member !== undefined && { containerNames }), ...(hasReport && { projects }) });
+    hosts.add({
+      name,
+      address,
+      cause,
+      ...(member !== undefined && { containerNames }),
+      ...(hasReport && { projects }),
+    });
   }
   return [...hosts];
 }

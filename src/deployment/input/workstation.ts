@@ -1,19 +1,26 @@
 /** Reads what the script reports about itself and the machine on which it runs. */
+import { type ContentsByPath, readContents } from './contents.ts';
 import { linesOf, type Report } from './report.ts';
 
 /** The first version of the report whose script chooses images in rounds, and keeps relative paths as data. */
 const currentVersion = 4;
+/** The first one whose script lists the files of a path, and fills new data with those that Git tracks. */
+const listingVersion = 5;
 
 export interface Workstation {
   /** An earlier script lacks the steps for newer features, and gets the plans of its own version. */
   readonly hasCurrentScript: boolean;
+  readonly listsContents: boolean;
   /** What the user types before a command such as `upgrade`, and before one such as `rollout`. */
   readonly hostCommand: string;
   readonly appCommand: string;
+  /** The command that lists the options of a deployment. */
+  readonly helpCommand: string;
   /** The time of the report. An earlier script does not report it. */
   readonly nowMs: number | undefined;
   /** The paths of the project's directory. There are several if a symbolic link leads to it. */
   readonly directories: readonly string[];
+  readonly contents: ContentsByPath;
   /** The words of `--entrypoint` and of the command that the user has given `run`. An earlier script does not report them. */
   readonly taskCommand: readonly string[] | undefined;
 }
@@ -27,10 +34,13 @@ export function readWorkstation(report: Report): Workstation {
   const [seconds] = valuesOf('time');
   return {
     hasCurrentScript: report.version >= currentVersion,
+    listsContents: report.version >= listingVersion,
     hostCommand: isInstalled ? 'portolan host' : 'cluster.sh',
     appCommand: isInstalled ? 'portolan app' : 'cluster.sh',
+    helpCommand: isInstalled ? 'portolan deploy --help' : 'cluster.sh --help',
     nowMs: seconds === undefined ? undefined : Number(seconds) * 1000,
     directories: valuesOf('directory'),
+    contents: readContents(report, '-'),
     taskCommand: valuesOf('task').length > 0 ? valuesOf('task-word') : undefined,
   };
 }

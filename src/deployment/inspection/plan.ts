@@ -1,5 +1,6 @@
 /** Plans `ps`, `logs` and `exec`, which need only the containers of the hosts that respond. */
 import { type ApplicationRow, formatFullList } from '../../views/index.ts';
+import { checkCluster } from '../checks/cluster-check.ts';
 import { type Plan, planOf, situationOf } from '../examination.ts';
 import { namesIn } from '../input/block.ts';
 import type { Container, Host } from '../input/hosts.ts';
@@ -60,7 +61,7 @@ export function planLogs(report: string, request: InspectionRequest): Plan {
 }
 
 export function planExec(report: string, request: InspectionRequest): Plan {
-  const inspection = inspect(report, request);
+  const inspection = inspect(report, request, { hasEffects: true });
   const { situation, services, hosts } = inspection;
   const [service] = services;
   if (service === undefined || situation.refusals.length > 0) return planOf(inspection, []);
@@ -92,10 +93,11 @@ export function planExec(report: string, request: InspectionRequest): Plan {
   return planOf(inspection, [['select_container', selected.host.name, selected.container.name]]);
 }
 
-function inspect(text: string, request: InspectionRequest): Inspection {
+function inspect(text: string, request: InspectionRequest, { hasEffects = false } = {}): Inspection {
   const report = new Report(text);
   const situation = situationOf(report, request, 'deployment');
   const { project, hosts, refusals, warnings } = situation;
+  checkCluster(situation, hasEffects);
   const containersOf = (host: Host): readonly Container[] =>
     host.containers.filter((each) => each.project === project.name);
   const known = new Set([...project.services.keys(), ...hosts.flatMap(containersOf).map(({ service }) => service)]);

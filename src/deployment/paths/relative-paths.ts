@@ -1,20 +1,22 @@
 /** Lists the relative paths in the services' `volumes`, and asks what the workstation and the hosts have there. */
 import { posix } from 'node:path';
 import { groupBy } from '../../views/index.ts';
+import { normalizePath, type StatedRole } from '../input/block.ts';
 import { dataDirectoryOf, pathWithin } from '../input/data-names.ts';
-import { agentImageOf } from '../input/hosts.ts';
+import { agentImageOf, type Container } from '../input/hosts.ts';
 import type { Mount, Project, Service } from '../input/project.ts';
 import type { Workstation } from '../input/workstation.ts';
 import type { Situation } from '../placement.ts';
 import type { PreparationStep } from '../steps/step.ts';
 
 export interface RelativePath {
-  /** The path on the workstation, and as the file has it. */
+  /** The path on the workstation, and relative to the project's directory. */
   readonly source: string;
   readonly text: string;
   readonly dataName: string;
   readonly uses: readonly { readonly service: Service; readonly mount: Mount }[];
   readonly isWritable: boolean;
+  readonly statedRole: StatedRole | undefined;
   /** The parts of a writable path that other mounts cover in each of its containers, as with `/app/node_modules`. */
   readonly covered: readonly string[];
 }
@@ -31,25 +33,47 @@ export function relativePathsOf({ request, workstation, project }: Situation): r
   return [...groupBy(all, ({ mount }) => dataNameOf(project, workstation, mount))]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([dataName, uses]) => {
-      const { source, relativePath } = uses[0]!.mount;
+      const { source } = uses[0]!.mount;
+      const text = projectPathOf(workstation, uses[0]!.mount);
+      const statedRole = statedRoleOf({ project, workstation }, uses[0]!.mount);
       const isWritable = uses.some(({ mount }) => mount.holdsData);
       const [first = [], ...others] = uses.map(({ service, mount }) =>
         service.mounts.flatMap(({ target }) => pathWithin(mount.target, target) ?? []),
       );
       const covered = isWritable ? first.filter((part) => others.every((parts) => parts.includes(part))) : [];
-      return { source, text: relativePath!, dataName, uses, isWritable, covered };
+      return { source, text, dataName, uses, isWritable, statedRole, covered };
     });
 }
 
-/** Returns a name such as `portolan-data/shop/db`, which stands for the data as the name of a volume does. */
-function dataNameOf({ name }: Project, { directories }: Workstation, { source, relativePath = '' }: Mount): string {
-  // A path in an included file is relative to that file, so the resolved one decides.
+/** A path in an included file is relative to that file, so the resolved one decides. */
+export function projectPathOf({ directories }: Workstation, { source, relativePath = '' }: Mount): string {
   const candidates = relativePath.startsWith('~') ? [] : directories.map((each) => posix.relative(each, source));
   const [path = relativePath] = candidates.sort((a, b) => a.length - b.length);
-  const parts = posix.normalize(path).replace(/^~/, '@home').split('/');
-  const inside = parts.map((part) => (part === '..' ? '@parent' : part)).filter((part) => part !== '');
-  return posix.join(dataDirectoryOf(name), ...inside);
+  return normalizePath(path);
 }
+
+export function statedRoleOf(
+  { project, workstation }: Pick<Situation, 'project' | 'workstation'>,
+  mount: Mount,
+): StatedRole | undefined {
+  return project.block?.paths.get(projectPathOf(workstation, mount));
+}
+
+/** Returns a name such as `portolan-data/shop/db`, which stands for the data as the name of a volume does. */
+function dataNameOf({ name }: Project, workstation: Workstation, mount: Mount): string {
+  const parts = posix.normalize(projectPathOf(workstation, mount)).replace(/^~/, '@home').split('/');
+  return posix.join(dataDirectoryOf(name), ...parts.map((part) => (part === '..' ? '@parent' : part)));
+}
+
+/** Whether a path of a host ends like a relative one, as it does if Compose has resolved that in any checkout. */
+export function endsLike(hostPath: string, relativePath: string): boolean {
+  const ending = normalizePath(relativePath).replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '');
+  return hostPath.startsWith('/') && ending !== '' && hostPath.endsWith(`/${ending}`);
+}
+
+/** Whether Compose has resolved a relative path to this one, when it created a container by itself. */
+export const isResolvedTo = ({ isDeployed, directory }: Container, relativePath: string, hostPath: string): boolean =>
+  !isDeployed && hostPath === posix.join(directory, relativePath);
 
 /** Returns where one path lies within another. `..` is not within the project's directory, although its name is. */
 export function partOf(outer: RelativePath, inner: RelativePath): string | undefined {
@@ -57,14 +81,16 @@ export function partOf(outer: RelativePath, inner: RelativePath): string | undef
   return part !== undefined && inner.source.replace(/\/$/, '').endsWith(part) ? part : undefined;
 }
 
-/** A writable path within another one is judged by itself. */
+/** Such a path within another one is judged by itself. */
+export const mayBeData = ({ isWritable, statedRole }: RelativePath): boolean => isWritable || statedRole === 'data';
+
 export function pathSurveySteps(situation: Situation): readonly PreparationStep[] {
   const paths = relativePathsOf(situation);
   if (paths.length === 0) return [];
-  const writable = paths.filter(({ isWritable }) => isWritable);
+  const separate = paths.filter(mayBeData);
   return [
     ...paths.map((path, index): PreparationStep => {
-      const parts = [...path.covered, ...writable.flatMap((inner) => partOf(path, inner) ?? [])];
+      const parts = [...path.covered, ...separate.flatMap((inner) => partOf(path, inner) ?? [])];
       return ['inspect_path', '-', index, path.source, ...parts];
     }),
     ...situation.hosts.map((host): PreparationStep => [

@@ -2,12 +2,14 @@
 import { posix } from 'node:path';
 import { formatFullList } from '../../views/index.ts';
 import { isCopy } from '../derivation/copies.ts';
-import { dataDirectoryOf, pathWithin } from '../input/data-names.ts';
+import { roleLine } from '../input/block.ts';
+import { pathWithin } from '../input/data-names.ts';
 import type { ContainerMount } from '../input/hosts.ts';
-import type { Mount, Project, Service } from '../input/project.ts';
+import type { Mount, Ownership, Project, Service } from '../input/project.ts';
 import type { Report } from '../input/report.ts';
 import { sitesOf, type Situation } from '../placement.ts';
-import { partOf, type RelativePath, relativePathsOf } from './relative-paths.ts';
+import { endsLike, mayBeData, partOf, type RelativePath, relativePathsOf } from './relative-paths.ts';
+import { keptPathOf, sourceOn } from './stated-data.ts';
 
 /** What the workstation has at a path. Outside of a Git checkout, that is `unversioned`. A later entry outweighs an earlier one. */
 const contents = ['absent', 'empty', 'tracked', 'unversioned', 'untracked'] as const;
@@ -15,6 +17,8 @@ const contents = ['absent', 'empty', 'tracked', 'unversioned', 'untracked'] as c
 interface InspectedPath extends RelativePath {
   readonly content: (typeof contents)[number];
   readonly isFile: boolean;
+  readonly hasTrackedFiles: boolean;
+  readonly ownership: Ownership | undefined;
 }
 
 type Role =
@@ -31,9 +35,11 @@ const isEmpty = ({ content }: InspectedPath): boolean => content === 'absent' ||
 export function withRoles(report: Report, situation: Situation): Project {
   const { project } = situation;
   const paths = relativePathsOf(situation).flatMap((path, index) => {
-    const [, word, type] = report.find('path', String(index))?.words ?? [];
+    const [, word, type, files, mode, uid, gid] = report.find('path', String(index))?.words ?? [];
     const content = contents.find((each) => each === word);
-    return content === undefined ? [] : { ...path, content, isFile: type === 'file' };
+    if (content === undefined) return [];
+    const ownership = mode === undefined ? undefined : { mode: parseInt(mode, 8), uid: Number(uid), gid: Number(gid) };
+    return { ...path, content, isFile: type === 'file', hasTrackedFiles: files === 'in-git', ownership };
   });
   if (paths.length === 0) return project;
   const roles = rolesOf(situation, paths);
@@ -47,13 +53,18 @@ function rolesOf(situation: Situation, paths: readonly InspectedPath[]): Readonl
   const roles = new Map<InspectedPath, Role>();
   // The content of a directory includes that of the inner paths, except for data.
   for (const path of paths.toReversed()) {
-    const inner = paths.filter((each) => each.isWritable && partOf(path, each) !== undefined);
-    const others = inner.filter((each) => roles.get(each)!.kind !== 'data');
+    if (path.statedRole !== undefined) {
+      const hostPath = path.statedRole === 'data' ? keptPathOf(situation, path, paths) : undefined;
+      roles.set(path, hostPath === undefined ? { kind: path.statedRole } : { kind: 'existing', hostPath });
+      continue;
+    }
+    const inner = paths.filter((each) => mayBeData(each) && partOf(path, each) !== undefined);
+    const others = inner.filter((each) => roles.get(each)!.kind !== 'data' && each.statedRole !== 'data');
     const content = contents[Math.max(...[path, ...others].map((each) => contents.indexOf(each.content)))]!;
     roles.set(path, roleOf(situation, { ...path, content }, others.length < inner.length));
   }
   // A part of data is data, unless Git tracks it, or it is a read-only file that only the workstation has.
-  for (const path of paths) {
+  for (const path of paths.filter(({ statedRole }) => statedRole === undefined)) {
     const outer = paths.findLast((each) => partOf(each, path) !== undefined);
     const role = outer && roles.get(outer);
     const isOnHost = situation.hosts.some(({ volumes }) => volumes.has(path.dataName));
@@ -82,7 +93,9 @@ function roleOf(situation: Situation, path: InspectedPath, containsData: boolean
   const wasData =
     mounted.some(({ source }) => source === dataName) ||
     (mayBeOnHost && hosts.some(({ filledVolumes }) => filledVolumes.has(dataName)));
-  const existing = mounted.find(({ source, holdsData }) => holdsData && isCheckoutPath(situation, path, source));
+  const existing = mounted.find(
+    ({ source, holdsData }) => holdsData && (source === path.source || endsLike(source, path.text)),
+  );
   const linked = hosts.flatMap(({ dataLinks }) => (wasCopy ? [] : (dataLinks.get(dataName) ?? [])));
   const hostPath = linked.find((target) => target.startsWith('/')) ?? existing?.source;
   const becomesCopy = isCopyByContent && isConfirmed(situation, path);
@@ -107,12 +120,6 @@ const currentMountsOf = (situation: Situation, service: Service, { target }: Mou
 const isMountedAsCopy = (situation: Situation, { uses }: RelativePath): boolean =>
   uses.some(({ service, mount }) => currentMountsOf(situation, service, mount).some(isCopy));
 
-/** Whether Compose may have made a host's path from this one, in this checkout or another. */
-function isCheckoutPath({ project }: Situation, { source, dataName }: RelativePath, hostPath: string): boolean {
-  const ending = dataName.slice(dataDirectoryOf(project.name).length).replace(/^(?:\/@(?:parent|home))+/, '');
-  return hostPath === source || (hostPath.startsWith('/') && ending !== '' && hostPath.endsWith(ending));
-}
-
 const usersOf = ({ uses }: RelativePath): string[] => [...new Set(uses.map(({ service }) => service.name))];
 
 const isConfirmed = ({ request }: Situation, path: RelativePath): boolean =>
@@ -122,29 +129,22 @@ const refused = (refusal: string): Role => ({ kind: 'refused', refusal });
 
 const changeToCopy = (path: RelativePath): Role =>
   refused(
-    `${path.text} is the data of ${formatFullList(usersOf(path))} on its host, but Git now tracks files in it. To keep the data, remove those files from Git. To mount a read-only copy of them instead, add --confirm-volumes=${usersOf(path).join(',')}`,
+    `${path.text} is the data of ${formatFullList(usersOf(path))} on its host, but Git now tracks files in it. To keep the data, state its role. With "copy" instead, those files are mounted read-only:\n  ${roleLine('data', path.text)}`,
   );
 
 const changeToData = (path: RelativePath): Role =>
   refused(
-    `${path.text} was copied for ${formatFullList(usersOf(path))}, but it is absent or empty here, and would become data on the host. Restore its files, or add --confirm-volumes=${usersOf(path).join(',')}`,
+    `${path.text} was copied for ${formatFullList(usersOf(path))}, but it is absent or empty here, and would become data on the host. Restore its files, or state its new role:\n  ${roleLine('data', path.text)}`,
   );
 
 /** The data within a copied directory is omitted from the copy, and is mounted in its place. */
 function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<InspectedPath, Role>): readonly Mount[] {
   const paths = [...roles.keys()];
   const nested: Mount[] = [];
-  const asData = (mount: Mount, { dataName, source, text, isFile, content }: InspectedPath): Mount => ({
-    ...mount,
-    source: dataName,
-    relativePath: text,
-    isCopied: false,
-    isFile,
-    data: { template: source, isAbsent: content === 'absent' },
-  });
-  const mounts = service.mounts.map((mount): Mount => {
-    const path = paths.find(({ uses }) => uses.some((use) => use.mount === mount));
-    if (path === undefined) return mount;
+  const mounts = service.mounts.map((written): Mount => {
+    const path = paths.find(({ uses }) => uses.some((use) => use.mount === written));
+    if (path === undefined) return written;
+    const mount = withFacts(written, path);
     const role = roles.get(path)!;
     if (role.kind === 'refused') return { ...mount, refusal: role.refusal };
     if (role.kind === 'unknown')
@@ -153,21 +153,15 @@ function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<Ins
         isFile: path.isFile,
         unknownContent: { dataName: path.dataName, isVersioned: role.isVersioned },
       };
-    if (role.kind === 'data') return asData(mount, path);
-    if (role.kind === 'existing') {
-      const isPart = paths.some((each) => roles.get(each)!.kind === 'existing' && partOf(each, path) !== undefined);
-      const linkName = isPart ? undefined : path.dataName;
-      const staysCopy = mount.isCopied && currentMountsOf(situation, service, mount).some(isCopy);
-      return staysCopy
-        ? mount
-        : {
-            ...mount,
-            source: role.hostPath,
-            isCopied: false,
-            existing: { linkName, isTracked: path.content === 'tracked' },
-          };
+    if (role.kind !== 'copy') {
+      const mayStayCopy = role.kind === 'existing' && path.statedRole === undefined && mount.isCopied;
+      const staysCopy = mayStayCopy && currentMountsOf(situation, service, mount).some(isCopy);
+      return staysCopy ? mount : asData(situation, mount, path, roles);
     }
-    const inner = paths.filter((each) => roles.get(each)!.kind === 'data' && partOf(path, each) !== undefined);
+    // Without a stated role, a further mount would replace a deployed container.
+    const isNested = (each: InspectedPath, { kind }: Role): boolean =>
+      kind === 'data' || (kind === 'existing' && (each.statedRole ?? path.statedRole) !== undefined);
+    const inner = paths.filter((each) => isNested(each, roles.get(each)!) && partOf(path, each) !== undefined);
     for (const each of inner.toReversed()) {
       const target = posix.join(mount.target, partOf(path, each)!);
       const isCovered = [...service.mounts, ...nested].some(
@@ -175,10 +169,41 @@ function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<Ins
           pathWithin(mount.target, other.target) !== undefined &&
           (other.target === target || pathWithin(other.target, target) !== undefined),
       );
-      if (!isCovered) nested.push({ ...asData(mount, each), target, isNested: true });
+      if (!isCovered)
+        nested.push({ ...asData(situation, withFacts(mount, each), each, roles), target, isNested: true });
     }
     const omitted = [...new Set([...path.covered, ...inner.map((each) => partOf(path, each)!)])];
     return { ...mount, holdsData: false, isCopied: true, wasWritable: mount.holdsData, isFile: path.isFile, omitted };
   });
   return [...mounts, ...nested];
+}
+
+function withFacts(mount: Mount, path: InspectedPath): Mount {
+  const { text, dataName, statedRole, content } = path;
+  const localContent = content === 'tracked' ? content : 'untracked';
+  return { ...mount, relativePath: text, dataName, statedRole, localContent: isEmpty(path) ? undefined : localContent };
+}
+
+function asData(
+  { hosts }: Situation,
+  mount: Mount,
+  path: InspectedPath,
+  roles: ReadonlyMap<InspectedPath, Role>,
+): Mount {
+  const { dataName, source, isFile, content, ownership } = path;
+  const paths = [...roles.keys()];
+  const role = roles.get(path)!;
+  if (role.kind === 'existing') {
+    const isLinked = (outer: InspectedPath): boolean =>
+      roles.get(outer)!.kind === 'existing' || hosts.some(({ dataLinks }) => dataLinks.has(outer.dataName));
+    const isPart = paths.some((each) => partOf(each, path) !== undefined && isLinked(each));
+    const existing = { linkName: isPart ? undefined : dataName };
+    return { ...mount, source: role.hostPath, isCopied: false, ...(isFile && { isFile }), existing };
+  }
+  const isSeeded =
+    path.statedRole === 'data' &&
+    path.hasTrackedFiles &&
+    hosts.every((host) => sourceOn(host, path, paths) === undefined);
+  const data = { template: source, isAbsent: content === 'absent', ownership, isSeeded };
+  return { ...mount, source: dataName, isCopied: false, isFile, data };
 }

@@ -77,6 +77,7 @@ function hostsToMeasure({ request, workstation }: Situation, { service, sites, t
       service.mounts.some(({ type, source, holdsData }) => type === 'volume' && holdsData && host.volumes.has(source)),
     )
     .concat(failed)
+    .filter(({ host }) => !host.isMeasured)
     .map(({ host }) => host.name);
 }
 

@@ -39,6 +39,17 @@ export type PreparationStep =
   /** Reports whether a path of the workstation has content, and whether Git tracks that. */
   | readonly ['inspect_path', host: '-', index: number, path: string, ...omitted: Names]
   | readonly ['list_data', host: string, agentImage: string, ...names: Names]
+  /** Lists the files at a path of a host. A fingerprint covers all of them, which takes longer. */
+  | readonly [
+      'list_contents',
+      host: string,
+      agentImage: string,
+      detail: 'names' | 'fingerprint',
+      namesMax: number,
+      path: string,
+      ...omitted: Names,
+    ]
+  | readonly ['list_local_contents', host: '-', namesMax: number, path: string, ...omitted: Names]
   /** Sets the override file that Compose gets for a host in all later steps. */
   | readonly ['set_additions', host: string, text: string, ...services: Names]
   | readonly ['check_external' | 'dry_run', host: string, ...services: Names]
@@ -99,6 +110,16 @@ export type Step =
   | readonly ['create_mount_points', host: string, agentImage: string, directory: string, ...paths: Names]
   | readonly ['link_data', host: string, agentImage: string, root: string, name: string, hostPath: string]
   | readonly ['create_data', host: string, agentImage: string, root: string, name: string, template: string]
+  /** Creates the data with the files that Git tracks in its template. */
+  | readonly [
+      'seed_data',
+      host: string,
+      agentImage: string,
+      root: string,
+      name: string,
+      template: string,
+      ...omitted: Names,
+    ]
   /** Removes the copies, except those that a container mounts. */
   | readonly ['remove_copies', host: string, agentImage: string, directory: string, ...names: Names]
   /** Selects the host and the service of the next steps. An interrupted deployment ends here. */
@@ -162,6 +183,8 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   run_hook: 4,
   set_restart: 4,
   qualify_result: 4,
+  list_contents: 5,
+  list_local_contents: 5,
 };
 
 /** Returns the steps in the form that a script can run. */

@@ -9,20 +9,21 @@ const run = (script: string): string[] =>
     ${script}`).filter(Boolean);
 
 test.each([
-  [':', 'absent directory'],
-  ['mkdir -p p/logs; echo "*" >p/logs/.gitignore; touch p/.gitkeep; commit', 'empty directory'],
-  ['touch p', 'empty file'],
-  ['mkdir -p p/inner; echo x >p/inner/row', 'empty directory'],
-  ['echo x >p; commit; echo y >p', 'tracked file'],
-  ['mkdir -p p/inner; echo x >p/conf; commit; touch p/inner/row p/.DS_Store', 'tracked directory'],
-  ['mkdir p; touch p/.gitkeep; echo row >.gitignore; commit; touch p/row', 'untracked directory'],
-  ['mkdir p; echo x >p/conf; commit; touch p/row', 'untracked directory'],
-  ['mkdir -p p/db; echo x >p/conf; commit; git init -q p/db 2>/dev/null', 'untracked directory'],
-  ['mkdir q; touch q/row; ln -s q p; git add p', 'untracked directory'],
-  ['echo x >q; ln -s q p; git add p', 'untracked file'],
-  ['echo x >p; rm -rf .git', 'unversioned file'],
+  [':', 'absent directory none 755'],
+  ['mkdir -p p/logs; echo "*" >p/logs/.gitignore; touch p/.gitkeep; commit', 'empty directory none 755'],
+  ['touch p', 'empty file none 644'],
+  ['mkdir -p p/inner; echo x >p/inner/row', 'empty directory none 755'],
+  ['echo x >p; commit; echo y >p', 'tracked file in-git 644'],
+  ['mkdir -p p/inner; echo x >p/conf; commit; touch p/inner/row p/.DS_Store', 'tracked directory in-git 755'],
+  ['mkdir p; touch p/.gitkeep; echo row >.gitignore; commit; touch p/row', 'untracked directory none 755'],
+  ['mkdir p; echo x >p/conf; commit; touch p/row', 'untracked directory in-git 755'],
+  ['mkdir -p p/db; echo x >p/conf; commit; git init -q p/db 2>/dev/null', 'untracked directory in-git 755'],
+  ['mkdir q; touch q/row; ln -s q p; git add p', 'untracked directory none 755'],
+  ['echo x >q; ln -s q p; git add p', 'untracked file none 644'],
+  ['echo x >p; rm -rf .git', 'unversioned file none 644'],
 ])('after "%s", the path is %s', (change, result) => {
-  expect(run(`${change}; step_inspect_path - 0 "$PWD/p" inner`)).toEqual([`### path 0 ${result}`]);
+  const owner = result.startsWith('absent') ? '0 0' : `${process.getuid!()} ${process.getgid!()}`;
+  expect(run(`${change}; step_inspect_path - 0 "$PWD/p" inner`)).toEqual([`### path 0 ${result} ${owner}`]);
 });
 
 describe.runIf(process.platform === 'linux').each(['002', '027', '077'])('a checkout with the umask %s', (umask) => {
@@ -44,4 +45,11 @@ describe.runIf(process.platform === 'linux').each(['002', '027', '077'])('a chec
       step_normalize_context - web "$PWD"; cd $(grep -o '/[^ ]*' ../contexts.yaml); stat -c '%a %n' * site/page site/bin/run`);
     expect(lines).toEqual(['644 compose.yaml', '600 key', '755 site', '644 site/page', '755 site/bin/run']);
   });
+});
+
+test('new data gets the tracked files and their directories, without placeholders and omitted parts', () => {
+  const script = `git init -q . 2>/dev/null; mkdir -p p/logs p/inner 'p/a b'
+    touch p/logs/.gitkeep p/inner/row 'p/a b/-c' p/deleted; git add p; rm p/deleted; touch p/local
+    print_tracked_archive "$PWD/p" inner >archive; tar -tf archive`;
+  expect(runFunctions(script)).toEqual(['./', './a b/', './a b/-c', './logs/']);
 });

@@ -229,6 +229,9 @@ describe('a store', () => {
 test('the image of a hook is provided before any change, also for a built service', () => {
   const services = { web: { ...on('a'), build, pull_policy: 'build', pre_start: [{ image: 'tool' }, {}] } };
   expect(imageSteps({ services })).toEqual(['build a app:2 web', 'provide_image a tool pull']);
+  const local = { web: { ...services.web, pull_policy: 'never' } };
+  expect(imageSteps({ services: local })).toContain('provide_image a tool pull');
+  expect(imageSteps({ services: local, strict: true })).toContain('provide_image a tool never');
 });
 
 test('the script of 0.5.0 gets the steps of that version', () => {
@@ -239,7 +242,7 @@ test('the script of 0.5.0 gets the steps of that version', () => {
   expect(imageSteps({ services, sections: { version: '3' } })).toEqual(['pull a db db', 'build a app:2 web']);
 });
 
-describe.each(['never', 'missing', 'if_not_present'])('a service with build and the policy %s', (policy) => {
+describe.each(['never', 'missing', 'if_not_present', 'weekly'])('a service with build and the policy %s', (policy) => {
   const own = { at: 5, config: { Labels: { 'com.docker.compose.project': 'shop' } } };
   const sampleWith = (facts: Facts, service: object = {}, sections: object = {}): Sample => ({
     services: { web: { ...on('a'), build, pull_policy: policy, ...service } },

@@ -54,8 +54,8 @@ describe('writable volumes', () => {
   test.each<[string, Partial<Sample>, object, RegExp]>([
     ['a further host', { rollout: 'db b', running: { a: [db] } }, {}, /on b would be separate from that on a/],
     ['two hosts at once', {}, on('a', 'b'), /SERVICE_SEPARATE_VOLUMES/],
-    ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: a\n/],
-    ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /separate from that on a/],
+    ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: a\n/s],
+    ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /in shop_data, which would not move to b/],
     ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b/],
     ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /separate/],
     ['a move after "compose down"', { sections: { 'volume-sizes a': 'shop_data 40MB' } }, on('b'), /from that on a/],
@@ -81,7 +81,7 @@ describe('writable volumes', () => {
   ])('%s needs a confirmation', (_, sample, service, cause) => {
     const services = { db: { ...database, ...service } };
     expect(refusalOf({ ...sample, services })).toMatch(cause);
-    expect(refusalOf({ ...sample, services })).toContain('--confirm-volumes=db');
+    expect(refusalOf({ ...sample, services })).toContain('If db does not need that data');
     expect(refusalOf({ ...sample, services, confirm: ['db'] })).toBe('');
   });
 
@@ -98,7 +98,7 @@ describe('writable volumes', () => {
       services: { db: { ...database, ...on('b') } },
       sections: { 'volumes a': 'shop_data', 'volume-sizes a': 'shop_data 0B' },
     };
-    expect(prepare(sample)).toContain('measure_volumes a');
+    expect(prepare({ ...sample, sections: { 'volumes a': 'shop_data' } })).toContain('measure_volumes a');
     expect(refusalOf(sample)).toBe('');
   });
 

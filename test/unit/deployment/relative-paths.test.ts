@@ -1,38 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { SampleContainer } from '../../helpers/deployment-report.ts';
-import { additions, at, digests, directory, planDerived } from './derived-sample.ts';
+import { at, digests, directory, planDerived } from './derived-sample.ts';
+import { asCopy, asData, copy, data, filled, mounting, mountsOf, running, services, withPaths } from './path-sample.ts';
 import type { Sample } from './sample.ts';
-
-const data = '/docker/portolan-data/shop';
-const copy = `${directory}/${digests[0]}`;
-const mounting = (...entries: string[]) => ({
-  volumes: entries.map((entry) => {
-    const [source, target, mode] = entry.split(':');
-    return { type: 'bind', source, target, ...(mode === 'ro' && { read_only: true }) };
-  }),
-});
-
-/** @param contents What the workstation has at each path, in the order of their names. */
-function withPaths(sample: Sample, ...contents: string[]): Sample {
-  const sections = {
-    workstation: 'directory /home/me/shop',
-    ...Object.fromEntries(['a', 'b', 'c'].map((host) => [`data ${host}`, '/docker'])),
-    ...Object.fromEntries(contents.map((content, index) => [`path ${index} ${content}`, ''])),
-  };
-  return { ...sample, sections: { ...sections, ...sample.sections } };
-}
-
-function mountsOf(sample: Sample, service = 'db'): string[] {
-  expect(planDerived(sample).refusal).toBe('');
-  const volumes = additions(sample)['a']!.services[service]!.volumes as Record<string, string>[];
-  return volumes.map(({ source, target, read_only: isReadOnly }) => `${source}:${target}${isReadOnly ? ':ro' : ''}`);
-}
-
-const services = { db: mounting('./data:/file') };
-const filled = { 'data a': '/docker\nfilled portolan-data/shop/data' };
-const running = (container: Partial<SampleContainer>) => ({ a: [{ name: 'shop-db-1', ...container }] });
-const asData = { services, sections: filled, running: running({ mounts: { '/file': `${data}/data` } }) };
-const asCopy = { services, running: running({ files: [copy] }) };
 
 describe('a writable path', () => {
   test.each(['absent', 'empty'])('that is %s is created as data', (content) => {
@@ -40,7 +9,7 @@ describe('a writable path', () => {
     expect(mountsOf(sample)).toEqual([`${data}/data:/file`]);
     const { steps, paths } = planDerived(sample);
     expect(steps[0]).toBe('create_data a portolan /docker portolan-data/shop/data /home/me/shop/data');
-    expect(paths).toEqual([['./data', 'a', `new, empty data in ${data}/data`]]);
+    expect(paths).toEqual([['./data', 'a', `starts empty in ${data}/data`]]);
   });
 
   test('that Git tracks is a read-only copy, and may run on several hosts', () => {
@@ -55,8 +24,8 @@ describe('a writable path', () => {
       withPaths({ services: all, ...(rollout && { rollout }) }, 'untracked', 'untracked file'),
     );
     expect(refusal.split('\n').filter((line) => line.startsWith(' '))).toEqual([
-      '  - ./data:/file:ro',
-      '  - ./key:/key:ro',
+      '  x-portolan: { paths: { ./data: copy, ./key: copy } }',
+      '  x-portolan: { paths: { ./data: data, ./key: data } }',
       expect.stringContaining(`-C /home/me/shop/data . | docker -H ssh://a run --rm -i -u 0 -v ${data}/data:/data`),
       expect.stringContaining(`-C /home/me/shop ./key | docker -H ssh://a run --rm -i -u 0 -v ${data}:/data`),
     ]);
@@ -72,10 +41,12 @@ describe('a writable path', () => {
   });
 
   test.each([
-    [asData, 'tracked', `${copy}:/file:ro`],
-    [asCopy, 'absent', `${data}/data:/file`],
-  ])('changes between data and copy only on request (%#)', (sample, content, mount) => {
-    expect(planDerived(withPaths(sample, content)).refusal).toMatch(/--confirm-volumes=db$/);
+    [asData, 'tracked', `${copy}:/file:ro`, 'Git now tracks files in it'],
+    [asCopy, 'absent', `${data}/data:/file`, 'would become data'],
+  ])('changes between data and copy only on request (%#)', (sample, content, mount, reason) => {
+    expect(planDerived(withPaths(sample, content)).refusal).toMatch(
+      new RegExp(`${reason}.*\n  x-portolan: { paths: { ./data: data } }$`),
+    );
     expect(mountsOf(withPaths({ ...sample, confirm: ['db'] }, content))).toEqual([mount]);
   });
 
@@ -122,7 +93,7 @@ describe('data', () => {
   test.each<[string, Sample, string]>([
     ['a move', { ...asData, services: moved }, 'would not move to b'],
     ['a move after "remove"', { services: moved, sections: filled }, 'would be separate from that on a'],
-    ['another path', { ...asData, services: { db: mounting('./other:/file') } }, 'would get portolan-data/shop/other'],
+    ['another path', { ...asData, services: { db: mounting('./other:/file') } }, `would get ${data}/other`],
     [
       'a former volume',
       { services, running: running({ mounts: { '/file': 'shop_data' } }) },

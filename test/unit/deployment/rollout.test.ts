@@ -60,7 +60,7 @@ describe('a rollout only warns of', () => {
 test('a rollout refuses a second, empty copy of a store that has data', () => {
   const sample = { services: { db: database }, running: { a: [db] }, rollout: 'db a b' };
   expect(prepare({ ...sample, sections: { 'volumes a': 'shop_data' } })).toContain('measure_volumes a');
-  expect(plan({ ...sample, sections: sizes('40MB') }).refusal).toContain('--confirm-volumes=db');
+  expect(plan({ ...sample, sections: sizes('40MB') }).refusal).toContain('If db does not need that data');
 });
 
 test.each([
@@ -172,6 +172,6 @@ describe('a rollout of a store to a further host', () => {
     ],
   ])('that %s', (_, service, running, sections, isRefused) => {
     const { refusal } = plan({ services: { db: service }, running: running!, sections, rollout: 'db b' });
-    expect(refusal).toEqual(isRefused ? expect.stringContaining('--confirm-volumes=db') : '');
+    expect(refusal).toEqual(isRefused ? expect.stringContaining('If db does not need that data') : '');
   });
 });

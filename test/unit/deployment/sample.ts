@@ -41,7 +41,7 @@ export function reportOf({
     ...Object.entries(sections),
     ['version', '4'],
     ['completed survey', ''],
-    ['project', project.replaceAll(/"[.~]\//g, '"/home/me/shop/')],
+    ['project', project.replaceAll(/"[.~]\/(?![^"]*":)/g, '"/home/me/shop/')],
     ['project-with-relative-paths', project],
     ...(isNamed ? [['named', '']] : []),
     ...['a', 'b', 'c']

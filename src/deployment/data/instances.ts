@@ -1,7 +1,8 @@
-/** Checks that each container gets the data that the user expects. */
+/** Finds the containers that would get separate data on several hosts, although the user expects them to share it. */
 import { formatList } from '../../views/index.ts';
+import { unknownHostsOf } from '../checks/project-checks.ts';
 import { isDataName, isSharedSource } from '../input/data-names.ts';
-import { type ContainerMount, type Host, isFailing } from '../input/hosts.ts';
+import type { ContainerMount, Host } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
 import {
   declaresSeparateVolumes,
@@ -16,7 +17,7 @@ import {
   type Situation,
 } from '../placement.ts';
 import { isError } from '../severity.ts';
-import { unknownHostsOf } from './project-checks.ts';
+import { isUnresolved } from './places.ts';
 import { describeSecondCopy } from './second-copy.ts';
 
 const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
@@ -25,24 +26,23 @@ const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
 const disposableName = /(?:^|[^a-z])(?:cache|caches|tmp|temp)(?:$|[^a-z])/i;
 const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
 
-/** Whether the source is still a path of the workstation. */
-const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =>
-  relativePath !== undefined && data === undefined && existing === undefined;
+interface Split {
+  readonly text: string;
+  readonly isRefused: boolean;
+  /** Whether it separates two services, and not the instances of one. */
+  readonly isShared?: boolean;
+}
 
-/** Refuses what would separate a service from its data, unless the user has confirmed it. */
-export function checkVolumes(situation: Situation, placement: Placement, all: readonly Placement[]): void {
-  const { name } = placement.service;
-  if (situation.request.confirmedVolumes.includes(name)) return;
-  const separation = changedHost(situation, placement);
+export function splitsOf(situation: Situation, placement: Placement, all: readonly Placement[]): readonly Split[] {
+  const separation = separateInstance(situation, placement);
   const split = splitVolume(situation, placement, all);
-  const isLenient = !isError(situation, 'declared');
-  const refusal =
-    changedSource(situation, placement) ??
-    (!isLenient || maySplitData(situation, placement) ? separation : undefined) ??
-    (isLenient ? undefined : split);
-  if (refusal !== undefined)
-    situation.refusals.push(`${refusal}\n  To deploy it as it is, add --confirm-volumes=${name}`);
-  else situation.warnings.push(...[separation, split].filter((text) => text !== undefined));
+  const isRefused = isError(situation, 'declared');
+  return [
+    ...(separation === undefined
+      ? []
+      : [{ text: separation, isRefused: isRefused || maySplitData(situation, placement) }]),
+    ...(split === undefined ? [] : [{ text: split, isRefused, isShared: true }]),
+  ];
 }
 
 /**
@@ -75,75 +75,27 @@ function isDisposable({ source, target }: Mount | ContainerMount, { project }: S
   return disposablePath.test(target) || names.some((name) => disposableName.test(name));
 }
 
-function changedSource({ phase, workstation }: Situation, { service, targets }: Placement): string | undefined {
-  for (const { host, containers } of targets) {
-    for (const old of containers.flatMap(({ mounts }) => mounts).filter(({ holdsData }) => holdsData)) {
-      // A working program may write its first file when it stops, as Redis does.
-      const isEmpty = host.isMeasured ? !host.filledVolumes.has(old.source) : phase === 'preparation';
-      if (old.isAnonymous && isEmpty && containers.every((each) => isFailing(each, workstation))) continue;
-      const imageVolumes = mayBeBorrowed(old, service, host) ? undefined : host.images.get(service.image)?.volumes;
-      const next = service.mounts.find(({ target }) => target === old.target);
-      // checkRelativePaths reports a relative path, and tmpfs states that the data is not needed.
-      const isCopied = next?.isCopied === true;
-      if (
-        !isCopied &&
-        ((next !== undefined && isUnresolved(next)) || keepsData(old, next, service.mounts, imageVolumes))
-      )
-        continue;
-      const source = isCopied ? `a copy of ${next.relativePath}` : next?.source || 'an empty volume';
-      const change = next === undefined ? 'would no longer mount it' : `would get ${source} instead`;
-      return `${service.name} on ${host.name} keeps ${old.target} in ${old.isAnonymous ? 'the anonymous volume ' : ''}${old.source}, and ${change}. Copy the data first, or keep that source.`;
-    }
-  }
-  return undefined;
+/** Explains an instance that is removed while the service has another one, which has its own data. */
+export function surplusInstance(situation: Situation, { service, targets, leaving }: Placement): string | undefined {
+  const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
+  const existing = targets.find(({ containers }) => containers.length > 0);
+  if (service.isJob || abandoned[0] === undefined || existing === undefined) return undefined;
+  return declaresSeparateVolumes(existing)
+    ? `${service.name} has a writable volume on ${hostNames(abandoned)}, whose data would not move to ${hostNames(targets)}. Copy what you need of it first.`
+    : describeSecondCopy(situation, existing, abandoned[0]);
 }
 
-/** Returns whether `volumes_from` may provide a mount. It is then checked with the service that owns it. */
-function mayBeBorrowed({ source }: ContainerMount, { project, definition }: Service, { containers }: Host): boolean {
-  return (definition.volumes_from ?? []).some((entry) => {
-    const [owner] = entry.split(':');
-    // The mounts of a container outside Compose are unknown.
-    if (owner === 'container') return true;
-    const owners = containers.filter((each) => each.project === project && each.service === owner);
-    return owners.length === 0 || owners.some(({ mounts }) => mounts.some((mount) => mount.source === source));
-  });
-}
-
-/**
- * Compose passes an anonymous volume on only if the service or its new image declares one at the same path.
- * @param next The new mount at that path.
- * @param imageVolumes It is undefined if they are unknown, as before the pull. The check is repeated after it.
- */
-function keepsData(
-  old: ContainerMount,
-  next: Mount | undefined,
-  all: readonly Mount[],
-  imageVolumes: readonly string[] | undefined,
-): boolean {
-  const isInImage = imageVolumes?.some((path) => path.replace(/\/$/, '') === old.target) ?? true;
-  if (old.isAnonymous && (next === undefined ? isInImage : next.source === '')) return true;
-  return (next === undefined ? all : [next]).some(
-    ({ source }) => source.replace(/\/$/, '') === old.source.replace(/\/$/, ''),
-  );
-}
-
-function changedHost(situation: Situation, placement: Placement): string | undefined {
+function separateInstance(situation: Situation, placement: Placement): string | undefined {
   const { service, sites, targets, leaving } = placement;
   // A job has no instances that callers could confuse, and zero replicas state that the service is to be removed.
   if (service.isJob || targets.length === 0) return undefined;
-  const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
-  const existing = targets.find(({ containers }) => containers.length > 0);
-  if (abandoned.length > 0 && existing !== undefined && !declaresSeparateVolumes(existing))
-    return describeSecondCopy(situation, existing, abandoned[0]!);
-  if (abandoned.length > 0 && existing !== undefined)
-    return `${service.name} has a writable volume on ${hostNames(abandoned)}, whose data would not move to ${hostNames(targets)}. Copy what you need of it first.`;
-  if (abandoned.length > 0) {
-    return `${service.name} has a writable volume on ${hostNames(abandoned)}, which would not move to ${hostNames(targets)}. Copy the data first, or keep the service there:\n  ${hostsLine(abandoned)}`;
-  }
   const named = service.mounts.filter(
     ({ type, source, holdsData }) => (type === 'volume' || isDataName(source)) && holdsData,
   );
-  const hasVolume = ({ host }: Site): boolean => named.some(({ source }) => host.filledVolumes.has(source));
+  const hasVolume = ({ host }: Site): boolean =>
+    named.some(
+      ({ source, statedRole }) => host.filledVolumes.has(source) || (statedRole && host.dataLinks.has(source)),
+    );
   for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
     const isNew = target.containers.length === 0;
     const holders = sites.filter(

@@ -1,0 +1,50 @@
+/** Says where the files of a mount are, and what is known about them. */
+import { isDataName } from '../input/data-names.ts';
+import type { Host } from '../input/hosts.ts';
+import type { Mount } from '../input/project.ts';
+import { declaresSeparateVolumes, type Placement, type Site } from '../placement.ts';
+
+export interface Place {
+  readonly host: Host;
+  /** The name of a volume, or a whole path. */
+  readonly location: string;
+}
+
+/** Returns what Docker mounts on a host. It does not apply to a copy, whose path depends on its digest. */
+export function locationOf({ dataRoot }: Host, { source, data, writtenSource }: Mount): string {
+  return data === undefined ? (writtenSource ?? source) : `${dataRoot}/${source}`;
+}
+
+export const isNamedVolume = ({ type, source }: Mount): boolean => type === 'volume' && source !== '';
+
+/** Whether the source is still a path of the workstation. */
+export const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =>
+  relativePath !== undefined && data === undefined && existing === undefined;
+
+export const isMountedBy = ({ containers }: Pick<Site, 'containers'>, source: string): boolean =>
+  containers.some(({ mounts }) => mounts.some((each) => each.source === source));
+
+/** A volume that a container mounts is not measured, and counts as filled. */
+export function stateOf(host: Host, mount: Mount): 'filled' | 'empty' | 'unknown' {
+  const { source, data, existing, hasDriver } = mount;
+  if (existing !== undefined || host.dataLinks.has(source)) return 'filled';
+  const isMeasured = data !== undefined || (isNamedVolume(mount) && host.isMeasured && !hasDriver);
+  if (isMeasured) return host.filledVolumes.has(source) ? 'filled' : 'empty';
+  if (isMountedBy(host, source)) return 'filled';
+  return isNamedVolume(mount) && !hasDriver && !host.volumes.has(source) ? 'empty' : 'unknown';
+}
+
+/** Returns where another host has the data of a mount. A host that the service leaves comes first. */
+export function otherPlaceOf({ sites, targets, leaving }: Placement, target: Site, mount: Mount): Place | undefined {
+  if (mount.hasDriver || !(isNamedVolume(mount) || isDataName(mount.source))) return undefined;
+  const isOwnInstance = (site: Site): boolean => targets.includes(site) && declaresSeparateVolumes(site);
+  for (const site of [...leaving, ...sites].filter((each) => each !== target && !isOwnInstance(each))) {
+    const { host } = site;
+    if (stateOf(host, mount) !== 'filled') continue;
+    // After a move of Docker's directory, a container still has the former path.
+    const mounted = site.containers.flatMap(({ mounts }) => mounts).find(({ source }) => source === mount.source);
+    const link = host.dataLinks.get(mount.source);
+    return { host, location: mounted?.location ?? (link?.startsWith('/') ? link : locationOf(host, mount)) };
+  }
+  return undefined;
+}

@@ -1,0 +1,56 @@
+/** Names the data on a host that a new mount leaves out of sight, where no change of a container's own mount shows that. */
+import { formatList } from '../../views/index.ts';
+import { isCopy } from '../derivation/copies.ts';
+import { roleLine } from '../input/block.ts';
+import { overlap, pathWithin } from '../input/data-names.ts';
+import type { Mount } from '../input/project.ts';
+import type { Placement, Site, Situation } from '../placement.ts';
+import { isMountedBy, isNamedVolume, locationOf, stateOf } from './places.ts';
+
+export function warnOfUnmountedData(situation: Situation, { service, targets }: Placement): void {
+  for (const site of targets) {
+    const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
+    for (const mount of service.mounts.filter(({ target }) => !current.has(target))) {
+      const texts = [coveredPart(site, mount), dataBehindCopy(site, mount), dataUnderOtherName(situation, site, mount)];
+      situation.warnings.push(...texts.filter((text) => text !== undefined));
+    }
+  }
+}
+
+/** A new mount within another one covers what that has there. */
+function coveredPart({ service, host, containers }: Site, mount: Mount): string | undefined {
+  const [outer] = containers
+    .flatMap(({ mounts }) => mounts.filter(({ target }) => pathWithin(target, mount.target) !== undefined))
+    .sort((a, b) => b.target.length - a.target.length);
+  if (outer === undefined || isCopy(outer)) return undefined;
+  const part = pathWithin(outer.target, mount.target)!;
+  if (!mount.isCopied && [outer.location, `${outer.location}/${part}`].includes(locationOf(host, mount)))
+    return undefined;
+  return `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`;
+}
+
+/** The data outlives its containers, as after `remove`. */
+function dataBehindCopy({ service, host }: Site, { isCopied, dataName, relativePath }: Mount): string | undefined {
+  if (!isCopied || dataName === undefined) return undefined;
+  const location = host.filledVolumes.has(dataName) ? `${host.dataRoot}/${dataName}` : host.dataLinks.get(dataName);
+  return (
+    location &&
+    `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. To mount those, state the role of the path:\n  ${roleLine('data', relativePath!)}`
+  );
+}
+
+/** A path has another name after its Compose file has moved, and a restore may have omitted the project's name. */
+function dataUnderOtherName({ project }: Situation, { host }: Site, mount: Mount): string | undefined {
+  if (stateOf(host, mount) !== 'empty') return undefined;
+  if (isNamedVolume(mount)) {
+    const key = mount.source.replace(`${project.name}_`, '');
+    if (key === mount.source || !host.volumes.has(key) || isMountedBy(host, key)) return undefined;
+    return `${mount.source} starts empty on ${host.name}, which also has the unused volume ${key}. A backup or a restore needs the full name, ${mount.source}.`;
+  }
+  const used = [...project.services.values()].flatMap(({ mounts }) =>
+    mounts.map((each) => each.dataName ?? each.source),
+  );
+  const unused = host.allData.filter((name) => !used.some((each) => overlap(each, name)) && !isMountedBy(host, name));
+  if (unused.length === 0) return undefined;
+  return `${mount.relativePath} is new on ${host.name}, which has data of ${project.name} that the file does not mount: ${formatList(unused.map((name) => `${host.dataRoot}/${name}`))}. If you have renamed the path or moved the Compose file, move that data to ${locationOf(host, mount)}.`;
+}
