@@ -9,7 +9,7 @@ import { type Container, type ContainerMount, type Host, isFailing } from '../in
 import { repositoryOf } from '../input/images.ts';
 import type { Mount, Service } from '../input/project.ts';
 import { endsLike, isResolvedTo } from '../paths/relative-paths.ts';
-import { isActive, type Placement, type Site, type Situation } from '../placement.ts';
+import { isActive, isStateful, type Placement, type Site, type Situation } from '../placement.ts';
 import { isUnresolved, locationOf } from './places.ts';
 
 /** A mount that a container has, and that its successor will not have. */
@@ -37,6 +37,16 @@ export function changesOf(situation: Situation, { service, targets, leaving }: P
     ),
   );
   return [...replacements, ...renames, ...moves];
+}
+
+/**
+ * Whether a service gives up a place to which it writes. A rename is only a guess, and a service that the file has made
+ * stateless may move.
+ */
+export function leavesOwnData({ host, container, old, successor }: Change): boolean {
+  if (!old.holdsData || container.service !== successor.service.name) return false;
+  const site = { ...successor, host, containers: [container] };
+  return host === successor.host || (isStateful(site) && (isActive(site) || isStateful(successor)));
 }
 
 /** The workstation has the files of a copy, and a socket or a device holds none. */

@@ -5,8 +5,8 @@ import type { Contents } from '../input/contents.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import { statedRoleOf } from '../paths/relative-paths.ts';
-import { hostsLine, isActive, isStateful, type Situation } from '../placement.ts';
-import type { Change } from './changes.ts';
+import { hostsLine, isActive, type Situation } from '../placement.ts';
+import { type Change, leavesOwnData } from './changes.ts';
 import { copyAdvice } from './copy-commands.ts';
 import { locationOf, stateOf } from './places.ts';
 import { type ComparedChange, contentsOf, dependsOnFiles } from './survey.ts';
@@ -48,14 +48,12 @@ function copyAdviceFor(
 
 /** The file has another mount, another host or another name for the service. */
 function requestedLoss({ request }: Situation, change: Change): Loss | undefined {
-  const { host, container, old, next, successor, isSamePath } = change;
+  const { host, old, next, successor, isSamePath } = change;
   const { service } = successor;
   const isMove = successor.host !== host;
   if (!old.holdsData && (!isMove || next?.hasDriver)) return undefined;
   const text = describe(change);
-  // A rename is a guess, and the user has stopped a container whose successor writes no data.
-  const isInUse = !isMove || isStateful(successor) || isActive({ ...successor, containers: [container] });
-  const isRefused = old.holdsData && container.service === service.name && isInUse;
+  const isRefused = leavesOwnData(change);
   if (isSamePath && (!isMove || next!.isCopied))
     return { text, isRefused, remedy: roleAdvice({ ...change, next: next! }) };
 
@@ -95,7 +93,7 @@ function unexaminedLoss({ workstation }: Situation, change: ComparedChange): Los
     text: `${describe(change)} It may lose files that only the host has. ${cause}`,
     // The two paths may be one directory, so no command is safe.
     remedy: next.isCopied ? roleAdvice(change) : `To keep the present files, write ${old.location} in the file.`,
-    isRefused: old.holdsData && workstation.listsContents,
+    isRefused: leavesOwnData(change) && workstation.listsContents,
   };
 }
 

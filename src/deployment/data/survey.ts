@@ -6,7 +6,7 @@ import { agentImageOf } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import type { Placement, Situation } from '../placement.ts';
 import type { PreparationStep } from '../steps/step.ts';
-import { type Change, changesOf } from './changes.ts';
+import { type Change, changesOf, leavesOwnData } from './changes.ts';
 import { isMountedBy, isNamedVolume, locationOf, stateOf } from './places.ts';
 
 /** A directory with more files than a copy can have is known to have others. */
@@ -16,9 +16,9 @@ export type ComparedChange = Change & { readonly next: Mount };
 
 /** Whether the files decide if a change is a loss. Any other change of a writable mount needs a confirmation. */
 export function dependsOnFiles(change: Change): change is ComparedChange {
-  const { host, container, old, next, successor, isSamePath } = change;
+  const { host, old, next, successor, isSamePath } = change;
   if (next === undefined || !old.location.startsWith('/')) return false;
-  if (!old.holdsData || container.service !== successor.service.name) return isSamePath;
+  if (!leavesOwnData(change)) return isSamePath;
   return (
     next.statedRole === 'copy' ||
     (isSamePath && successor.host === host && next.source === old.source && !next.isCopied)
