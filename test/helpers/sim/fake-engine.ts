@@ -416,9 +416,11 @@ export class FakeEngine implements DockerEngine {
     const container = this.#find(id);
     const before = container.health?.Status;
     const exitCode = status === 'healthy' ? 0 : 1;
+    // By default, Docker reports `unhealthy` after this many failures in a row.
+    const retries = 3;
     container.health = {
       Status: status,
-      FailingStreak: status === 'unhealthy' ? (container.health?.FailingStreak ?? 0) + 1 : 0,
+      FailingStreak: status === 'unhealthy' ? Math.max(retries, (container.health?.FailingStreak ?? 0) + 1) : 0,
       Log: [
         ...(container.health?.Log ?? []),
         { Start: this.#now(), End: this.#now(), ExitCode: exitCode, Output: output },

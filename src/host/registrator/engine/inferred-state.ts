@@ -1,25 +1,51 @@
 /** Infers the parts of a container's state that the engine temporarily omits from its inspect response. */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
+import { isRunning } from './container-facts.ts';
 
 /** Docker's default number of consecutive failures after which a container is unhealthy. */
 const healthRetriesDefault = 3;
 
+type ContainerState = NonNullable<ContainerInspect['State']>;
+
+/** `wasPaused` marks a status that replaces the one that a pause has left. */
+type RestoredHealth = NonNullable<ContainerState['Health']> & { readonly wasPaused?: true };
+
 /**
- * Restores a container's health status. A daemon restart with live restore resets the status to `starting` until the
- * next probe. The function learns whether the container was healthy in its current run from the previous inspect
- * response, or from the probe log if the daemon saved that log.
+ * Replaces a health status that no probe has produced. A daemon restart with live restore resets the status to
+ * `starting`. A pause, which includes `docker commit`, leaves `unhealthy` in Docker and `reset` in Podman.
+ * @param before The state in the previous inspect response.
  */
-export function withRestoredHealth(inspect: ContainerInspect, before?: ContainerInspect['State']): ContainerInspect {
+export function withRestoredHealth(inspect: ContainerInspect, before?: ContainerState): ContainerInspect {
   const { State: state } = inspect;
-  if (state?.Health?.Status !== 'starting') return inspect;
-  if (before?.Health?.Status === 'healthy' && before.StartedAt === state.StartedAt) {
-    return { ...inspect, State: { ...state, Health: before.Health } };
-  }
+  if (!state?.Health) return inspect;
+  const { Health: health } = state;
+  const retries = inspect.Config?.Healthcheck?.Retries || healthRetriesDefault;
+  const withHealth = (Health: RestoredHealth): ContainerInspect => ({ ...inspect, State: { ...state, Health } });
+  // Probes make a container unhealthy only when the streak reaches the retries. ECS task metadata has no streak.
+  const hasFailed = (health.FailingStreak ?? retries) >= retries;
+  if (health.Status === 'reset' && hasFailed) return withHealth({ ...health, Status: 'unhealthy' });
+  const wasPaused = (health.Status === 'unhealthy' || health.Status === 'reset') && !hasFailed && isRunning(inspect);
+  if (!wasPaused && health.Status !== 'starting') return inspect;
+
+  const remembered = before?.Health?.Status === 'healthy' && before.StartedAt === state.StartedAt && before.Health;
+  const wasHealthy = remembered !== false || hasRecentSuccess(state, retries);
+  if (wasPaused) return withHealth({ ...health, Status: wasHealthy ? 'healthy' : 'starting', wasPaused });
+  // A daemon that has restarted may not have saved the probe log.
+  return wasHealthy ? withHealth(remembered || { ...health, Status: 'healthy' }) : inspect;
+}
+
+/** The log also has the probes of the container's earlier runs. */
+function hasRecentSuccess(state: ContainerState, retries: number): boolean {
   const startedMs = Date.parse(state.StartedAt ?? '');
-  const wasHealthy = (state.Health.Log ?? [])
-    .slice(-(inspect.Config?.Healthcheck?.Retries || healthRetriesDefault))
+  return (state.Health?.Log ?? [])
+    .slice(-retries)
     .some(({ Start = '', ExitCode }) => ExitCode === 0 && Date.parse(Start) > startedMs);
-  return wasHealthy ? { ...inspect, State: { ...state, Health: { ...state.Health, Status: 'healthy' } } } : inspect;
+}
+
+/** Docker already reports such a container as unhealthy, and so sends no event if it becomes unhealthy. */
+export function isHealthRestoredAfterPause({ State: state }: ContainerInspect): boolean {
+  const health: RestoredHealth = state?.Health ?? {};
+  return health.wasPaused === true;
 }
 
 /**

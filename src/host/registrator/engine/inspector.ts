@@ -58,7 +58,8 @@ export class EngineInspector {
   readonly #containers: HostModel['containers'] | undefined;
   readonly #stopping: AbortSignal;
   /**
-   * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
+   * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart
+   * or a pause.
    */
   readonly #healthy = new BoundedMap<ContainerInspect['State']>({ entriesMax: healthyMax });
   #ownContainerId: string | undefined;

@@ -5,7 +5,7 @@
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import type { ContainerFacts } from '../engine/container-facts.ts';
-import { asRestarted } from '../engine/inferred-state.ts';
+import { asRestarted, isHealthRestoredAfterPause } from '../engine/inferred-state.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import { nextHealthOutputMs } from '../mapping/checks/health-mirror.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
@@ -96,7 +96,9 @@ export function resultingKind(verdict: Verdict, mapping: Mapping | undefined): V
 export function planNextStep({ verdict, inspect, wallMs }: Observation, outcome: StepOutcome): NextStep {
   const isRunning = verdict.kind === 'present';
   const isReview = isRunning && (verdict.inferred ?? verdict.onStop) !== undefined;
-  const followsHealth = isRunning && !isReview && outcome.mapping?.services.some(mirrorsHealth) === true;
+  // The health of a deployed worker is reported too, although it has no service.
+  const wasPaused = inspect !== undefined && isHealthRestoredAfterPause(inspect);
+  const followsHealth = isRunning && !isReview && (wasPaused || outcome.mapping?.services.some(mirrorsHealth) === true);
   const delaysMs = [
     verdict.recheckMs,
     outcome.addressRetryMs,

@@ -7,6 +7,7 @@ import { formatGoDurationMs } from '../../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
 import { nsPerMs } from '../../../../base/lib/index.ts';
 import type { CheckStatus } from '../../../../base/model/index.ts';
+import { isHealthRestoredAfterPause } from '../../engine/inferred-state.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import { healthStartingStatuses } from '../../options.ts';
 import type { Settings } from '../../option-validation.ts';
@@ -20,6 +21,8 @@ const intervalMsDefault = 30_000;
 
 /** The shortest delay before the output of a failing HEALTHCHECK is read again, in ms. It limits the engine's load. */
 const outputPollMsMin = 5_000;
+/** The same limit for a container whose status can change without an event, in ms, if its interval is that short. */
+const statusPollMsMin = 1_000;
 
 export interface MirroredHealth {
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
@@ -30,21 +33,21 @@ export interface MirroredHealth {
 }
 
 /**
- * Returns when the next probe of a container that is not healthy will have ended, in ms from now. The engine sends no
- * event for a new output with the same status. Returns undefined for any other container.
+ * Returns when the next probe of a container that the engine does not report as healthy will have ended, in ms from
+ * now. The engine sends no event for a probe that leaves its status unchanged. Returns undefined for any other container.
  */
-export function nextHealthOutputMs(
-  { State: state, Config: config }: ContainerInspect,
-  wallMs: number,
-): number | undefined {
+export function nextHealthOutputMs(inspect: ContainerInspect, wallMs: number): number | undefined {
+  const { State: state, Config: config } = inspect;
   const { Status: status, Log: log } = state?.Health ?? {};
-  if (state?.Running !== true || state.Paused === true || (status !== 'unhealthy' && status !== 'starting'))
-    return undefined;
+  if (state?.Running !== true || state.Paused === true) return undefined;
+  const wasPaused = isHealthRestoredAfterPause(inspect);
+  if (!wasPaused && status !== 'unhealthy' && status !== 'starting') return undefined;
   const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
   const intervalMs = ((status === 'starting' && startInterval) || interval) / nsPerMs || intervalMsDefault;
   const lastMs = Date.parse(log?.at(-1)?.End ?? state.StartedAt ?? '') || wallMs;
+  const delayMsMin = wasPaused && intervalMs < outputPollMsMin ? statusPollMsMin : outputPollMsMin;
   // The engine's clock may be ahead of the agent's.
-  return Math.max(outputPollMsMin, Math.min(intervalMs, lastMs + intervalMs - wallMs));
+  return Math.max(delayMsMin, Math.min(intervalMs, lastMs + intervalMs - wallMs));
 }
 
 export function mirrorHealth(
