@@ -2,6 +2,7 @@
 import { type Call, findCalls } from './calls/calls.ts';
 import { checkCluster } from './checks/cluster-check.ts';
 import { checkBlock } from './checks/derivation-checks.ts';
+import { warnOfIneffectiveChecks } from './checks/health-checks.ts';
 import { checkStatedRoles } from './checks/role-checks.ts';
 import { type Host, readHosts } from './input/hosts.ts';
 import { formerService, type Project, readProject } from './input/project.ts';
@@ -60,6 +61,7 @@ export function examine(text: string, request: Request, phase: Situation['phase'
   // A deployment refuses each unknown host by itself.
   if (request.service !== undefined || request.removal === 'application') checkCluster(situation, true);
   const placements = situation.refusals.length > 0 ? [] : place(situation);
+  warnOfIneffectiveChecks(situation, placements);
   const calls = findCalls(situation, placements);
   return { report, situation, placements, calls };
 }

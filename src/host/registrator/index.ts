@@ -7,6 +7,7 @@ export { readListeningSockets } from './engine/listening-sockets.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
 export { areFilesOfDeployment, type DeploymentFacts, isDeployed } from './deployment-facts.ts';
 export { composeLabels, type ContainerFacts, shortId } from './engine/container-facts.ts';
+export { describeIneffectiveCommands, describeUnregisteredChecks } from './labels/check-warnings.ts';
 export { describeMisspelling } from './labels/lint.ts';
 export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';

@@ -12,6 +12,7 @@ import {
   labelsOf,
   networkModeOf,
 } from '../engine/container-facts.ts';
+import { describeIneffectiveCommands, describeUnregisteredChecks } from '../labels/check-warnings.ts';
 import { lintTyposSliced } from '../labels/lint.ts';
 import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/parse.ts';
 import { skippedMax } from '../per-container-limits.ts';
@@ -31,7 +32,7 @@ import { withRealBindings } from './ports/derived-ports.ts';
 import { parsePortList, parsePorts, formatPorts, portMatcher } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { LabelTags } from './label-tags.ts';
-import { needsPortSuffix } from './naming.ts';
+import { needsPortSuffix } from './ports/port-suffix.ts';
 import { ContainerNotes, printable } from './container-notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
 import type { DesiredService } from './desired-service.ts';
@@ -191,8 +192,15 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     isLoopbackSkip(each) ? { ...each, meant: !requested.has(each.port) } : each,
   );
   const skipped = [...found.excluded, ...unreachable, ...unwanted, ...unlocated];
-  if (candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
+  const hasNoPorts = candidates.length === 0 && builder.services.length === 0 && skipped.length === 0;
+  if (hasNoPorts) {
     skipped.push(withoutPorts(facts, internalOf(general, settings).value, portSettings.hasClusterPorts));
+  }
+  // These warnings come last, because an earlier one can turn a private port into a problem. A container with a port
+  // needs no warning that it is not registered, because its check label has made that port a problem.
+  if (builder.services.length > 0 || ignored.isIgnored === undefined) {
+    if (hasNoPorts) notes.addAll(describeUnregisteredChecks(variables.all(), portAdviceOf(skipped[0]!)));
+    notes.addAll(describeIneffectiveCommands(variables.all()));
   }
   const joined = yield* mergeRangesSliced(skipped);
   if (joined.length > skippedMax)
@@ -306,6 +314,12 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean, has
     );
   }
   return skipped('publish a port with -p, add EXPOSE to the image, or set SERVICE_REGISTER=true');
+}
+
+/** Returns how a container without ports gets one. A service without a port would not help a check that connects. */
+function portAdviceOf({ set }: Skipped): string {
+  const needsLabel = set.some(({ name }) => name === 'SERVICE_PORT');
+  return needsLabel ? 'add the label SERVICE_PORT=PORT' : 'publish the port that it checks';
 }
 
 /** The minimum number of consecutive ports with the same skip reason that are reported as a range. */

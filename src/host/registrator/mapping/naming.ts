@@ -158,13 +158,6 @@ const suffixReasons: Readonly<Record<NamingPolicy, string>> = {
   never: 'never',
 };
 
-/** Returns whether names get the port as a suffix. */
-export function needsPortSuffix(policy: NamingPolicy, candidates: number, registered: number): boolean {
-  if (policy === 'always') return true;
-  if (policy === 'never') return false;
-  return (policy === 'compatible' ? candidates : registered) > 1;
-}
-
 /** Builds the default ID from the host name, container name and port. */
 export function defaultId(facts: ContainerFacts, port: number, protocol: string, hostname: string): string {
   const suffix = protocol === 'tcp' ? '' : `:${protocol}`;

@@ -76,8 +76,8 @@ export const managedCheckTtlMs = 3_600_000;
 const outputBytesMax = 3_900;
 
 /** The check kinds in the lookup order of gliderlabs/registrator, followed by Portolan's additions. */
-const kinds = ['http', 'https', 'cmd', 'script', 'ttl', 'tcp', 'grpc', 'udp', 'docker', 'exec'] as const;
-type Kind = (typeof kinds)[number];
+export const checkKinds = ['http', 'https', 'cmd', 'script', 'ttl', 'tcp', 'grpc', 'udp', 'docker', 'exec'] as const;
+type Kind = (typeof checkKinds)[number];
 /** Kinds that use TCP. They apply to a UDP port only if the variable is scoped to that port. */
 const tcpKinds: ReadonlySet<Kind> = new Set(['http', 'https', 'tcp', 'grpc']);
 /** Kinds that use UDP. They apply to other ports only if the variable is scoped to that port. */
@@ -90,7 +90,7 @@ const labelWordOf = ({ label }: CheckField): string | undefined => label?.split(
 
 /** The valid suffixes of `SERVICE_CHECK_` and `SERVICE_CHECK_<n>_`. `HEADER_<NAME>` is also valid. */
 export const checkWords: readonly string[] = [
-  ...kinds,
+  ...checkKinds,
   ...checkFields.flatMap(([, field]) => labelWordOf(field) ?? []),
   'health',
   'health_starting',
@@ -277,7 +277,7 @@ function kindOf(
   subject: CheckSubject,
   applied: EffectiveVariables,
 ): { kind: Kind; variable: Variable } | undefined {
-  for (const kind of kinds) {
+  for (const kind of checkKinds) {
     const variable = applied.nonEmpty(keyOf(number, kind));
     if (variable === undefined || !isTrue(variable.value)) continue;
     const isOtherProtocol = (subject.protocol === 'udp' ? tcpKinds : udpKinds).has(kind);
@@ -366,17 +366,21 @@ function buildCheck(
 /** Matches `["CMD", …]` and `CMD-SHELL …`, but not a shell's test command, such as `[ "$A" = 1 ]`. */
 const healthcheckSyntax = /^\s*(?:\[["']|\[\s*["']?CMD(?:-SHELL)?["']?\s*,|CMD(?:-SHELL)?\s)/;
 
-/**
- * Builds the command to run in the container. It uses a shell if the SHELL option or the command's syntax requires one.
- */
+/** Returns the shell that the SHELL option or the command's syntax requires, if any. */
+export function shellOf(command: string, option: Variable | undefined): string | undefined {
+  if (option === undefined) return needsShell(command) ? '/bin/sh' : undefined;
+  if (!isTrue(option.value)) return undefined;
+  return /^(?:true|1|yes|on)$/i.test(option.value) ? '/bin/sh' : option.value;
+}
+
+/** Builds the command to run in the container. */
 function commandOf(variable: Variable, shell: Variable | undefined, subject: CheckSubject): readonly string[] {
   const command = placeholders(variable, subject);
   if (healthcheckSyntax.test(command)) {
     throw new CheckError(`${variable.source}: write only the command, without the list or the CMD of a healthcheck`);
   }
-  const shellPath =
-    shell === undefined ? (needsShell(command) ? '/bin/sh' : '') : isTrue(shell.value) ? shell.value : '';
-  if (shellPath !== '') return [/^(?:true|1|yes|on)$/i.test(shellPath) ? '/bin/sh' : shellPath, '-c', command];
+  const shellPath = shellOf(command, shell);
+  if (shellPath !== undefined) return [shellPath, '-c', command];
   const words = splitWords(command);
   if (words === undefined) throw new CheckError(`${variable.source}: the command has an unclosed quote`);
   if (words.length === 0) throw new CheckError(`${variable.source}: the command is empty`);

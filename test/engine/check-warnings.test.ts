@@ -1,0 +1,87 @@
+// Applies the labels that the warnings of `ps` suggest, and tests that each check then follows its process.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { AgentProcess } from '../helpers/agents/agent-process.ts';
+import { bundle } from '../helpers/agents/bundle.ts';
+import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
+import { withPrograms } from '../helpers/engine/images/busybox-images.ts';
+import { waitUntil } from '../helpers/wait.ts';
+
+const ports = { http: 21_500, dns: 21_600 };
+
+describe.skipIf(engineSkipReason({ own: true })).each([false, true])('with resident_check_shell = %s', (isResident) => {
+  let engine: TestEngine;
+  let agent: AgentProcess;
+
+  beforeAll(async () => {
+    engine = await startEngine({ own: true });
+    agent = new AgentProcess({
+      ports,
+      address: engine.hostAddress,
+      netns: engine.netns,
+      env: { DOCKER_HOST: engine.host },
+      args: [`-advertise=${engine.hostAddress}`, `-hcl=performance { resident_check_shell = ${isResident} }`],
+    });
+    await agent.start();
+  });
+
+  afterAll(async () => {
+    await agent?.close();
+    await engine?.close();
+  });
+
+  function run(name: string, ...labels: string[]): Promise<string> {
+    const options = [`SERVICE_NAME=${name}`, 'SERVICE_CHECK_INTERVAL=1s', ...labels].map((each) => `--label=${each}`);
+    return engine.run(`--name=${name}`, ...options, ...withPrograms);
+  }
+
+  async function ps(name: string): Promise<{ readonly code: number; readonly text: string }> {
+    const args = [bundle, 'ps', `-http-addr=${engine.hostAddress}:${ports.http}`, name];
+    const { stdout, code = 0 }: { stdout: string; code?: number } = await promisify(execFile)(
+      process.execPath,
+      args,
+    ).catch((error: { stdout: string; code: number }) => error);
+    return { code, text: stdout.replaceAll(/\s+/g, ' ') };
+  }
+
+  const waitForDns = (name: string, count: number): Promise<unknown> =>
+    waitUntil(
+      `${count} addresses of ${name}`,
+      async () => (await agent.dns(`${name}.service.consul`, 'A')).length === count,
+    );
+
+  async function expectToFollowProcess(name: string, ...labels: string[]): Promise<void> {
+    await run(name, ...labels);
+    await engine.docker('exec', '-d', name, 'sh', '-c', 'echo $$ >/tmp/pid; exec httpd -f -p 80 -h /www');
+    await waitForDns(name, 1);
+    expect(await ps(name)).toEqual({ code: 0, text: expect.not.stringContaining('Warning') });
+    await engine.docker('exec', name, 'sh', '-c', 'kill $(cat /tmp/pid)');
+    await waitForDns(name, 0);
+    await engine.docker('rm', '-f', name);
+  }
+
+  test.each([
+    ['exit', 'wget -q -O /dev/null http://127.0.0.1/health || exit 1'],
+    ['true', 'wget -q -O /dev/null http://127.0.0.1/health || true'],
+    ['pgrep', 'pgrep -f httpd || exit 1'],
+    ['redirected', 'pgrep -f httpd >/dev/null || exit 2'],
+    ['grep', 'ps aux | grep -q httpd'],
+  ])('%s: "%s" keeps a dead service in DNS, and its correction does not', async (name, command) => {
+    await run(name, 'SERVICE_REGISTER=true', `SERVICE_CHECK_DOCKER=${command}`);
+    await waitForDns(name, 1);
+    const corrected = /; use "(.*?)"/.exec((await ps(name)).text)?.[1];
+    expect(corrected).toMatch(/^SERVICE_CHECK_DOCKER=/);
+    await engine.docker('rm', '-f', name);
+    await expectToFollowProcess(`${name}-corrected`, 'SERVICE_REGISTER=true', corrected!);
+  });
+
+  test('the check of a container without a port runs with the suggested label', async () => {
+    const check = 'SERVICE_CHECK_DOCKER=pgrep httpd || exit 2';
+    await run('worker', check);
+    const { code, text } = await ps('worker');
+    const added = /add the label (\w+=\w+)/.exec(text)?.[1];
+    expect([code, added]).toEqual([0, 'SERVICE_REGISTER=true']);
+    await expectToFollowProcess('worker-corrected', check, added!);
+  });
+});

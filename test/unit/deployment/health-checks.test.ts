@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { at, exposing, planDerived } from './derived-sample.ts';
+import { on, plan } from './sample.ts';
+
+const labels = { SERVICE_CHECK_DOCKER: 'probe || exit 2' };
+
+test.each([false, true])('a check that cannot fail gets one warning and no refusal (strict: %s)', (strict) => {
+  const web = { ...at('a, b'), expose: ['80'], environment: { SERVICE_80_CHECK_DOCKER: 'probe || exit 1' } };
+  expect(planDerived({ services: { web }, strict })).toMatchObject({
+    refusal: '',
+    warning:
+      'web: env SERVICE_80_CHECK_DOCKER keeps a failed service in DNS, because exit code 1 is only a warning; use "SERVICE_80_CHECK_DOCKER=probe || exit 2"',
+  });
+});
+
+test.each([
+  [{ labels }, 'add the label SERVICE_REGISTER=true'],
+  [{ labels: { SERVICE_80_CHECK_HTTP: '/' } }, 'add "expose: [80]"'],
+  [{ labels: { SERVICE_80_CHECK_HTTP: '/' }, network_mode: 'host' }, 'add the label SERVICE_PORT=80'],
+])('the service %j gets a warning that it is not registered', (worker, advice) => {
+  expect(planDerived({ services: { worker }, strict: true })).toMatchObject({
+    refusal: '',
+    warning: expect.stringContaining(`is not registered; ${advice}`),
+  });
+});
+
+test("an image's port registers a service only in a file with x-portolan", () => {
+  const sample = { services: { web: { ...on('a'), labels } }, imageConfig: exposing('80/tcp') };
+  expect(planDerived(sample).warning).toBe('');
+  expect(plan(sample).warning).toContain('is not registered');
+});
+
+test.each(['SERVICE_REGISTER', 'SERVICE_IGNORE'])('a worker with %s has no warning', (name) => {
+  expect(planDerived({ services: { worker: { labels: { ...labels, [name]: 'true' } } } }).warning).toBe('');
+});
