@@ -2,9 +2,10 @@
  * Derives a service name from the family of an ECS task definition. The name depends only on the configuration of the
  * task's containers and not on their state, so it stays the same while they restart or stop.
  */
+import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { type ContainerFacts, ecsLabels, labelsOf } from '../engine/container-facts.ts';
 import type { Settings } from '../option-validation.ts';
-import { type TaskContainer, taskContainerOf } from './ecs-task-container.ts';
+import { registersGivenName, type TaskContainer, taskContainerOf } from './ecs-task-container.ts';
 import { isPauseOf } from './ports/unpublished-reasons.ts';
 
 export interface DefaultName {
@@ -32,17 +33,21 @@ export function ecsFamilyName(facts: ContainerFacts, settings: Settings, hasSuff
   });
   const others = (facts.siblings ?? []).map((each) => taskContainerOf(each, settings));
   const unnamed = others.filter(({ usesDefaultName }) => usesDefaultName);
-  const labelled = others.find(({ givenNames }) => givenNames.includes(family));
+  const labelled = others.filter(({ givenNames }) => givenNames.includes(family));
   const requestsPort = own.declaresPort || hasPortMappings(own, facts);
 
   // A task whose only service is Fluent Bit collects the logs of other tasks.
   if (own.isFireLens || (own.resemblesLogRouter && (!requestsPort || unnamed.length > 0))) {
     return qualified('it is a log router');
   }
-  if (labelled !== undefined && (!hasSuffix || unnamed.length > 0)) {
-    return qualified(`a label gives the family's name to the container ${labelled.name}`);
-  }
   const pending = facts.containersWithPortMappings?.find((name) => !others.some((other) => other.name === name));
+  if (labelled.length > 0 && (!hasSuffix || unnamed.length > 0)) {
+    const name = qualified(`a label gives the family's name to the container ${labelled[0]!.name}`);
+    const isMain = unnamed.length === 0 && (requestsPort || pending === undefined);
+    const takesFamily = (each: TaskContainer): boolean =>
+      registersGivenName(each, family, publisherOf(each, facts), settings);
+    return isMain && !labelled.some(takesFamily) ? { ...name, familyAlias: family } : name;
+  }
   if (!requestsPort && pending !== undefined) return qualified(`the container ${pending} has port mappings`);
   if (unnamed.length === 0) return plain;
 
@@ -74,8 +79,11 @@ function publishesOnlyUdp({ inspect }: TaskContainer): boolean {
   return ports.length > 0 && ports.every((port) => port.endsWith('/udp'));
 }
 
-function hasPortMappings({ inspect, name }: TaskContainer, facts: ContainerFacts): boolean {
-  const { siblings = [], containersWithPortMappings = [] } = facts;
-  const publisher = siblings.find((sibling) => isPauseOf(sibling, inspect)) ?? inspect;
-  return containersWithPortMappings.includes(name) || Object.keys(publisher.HostConfig?.PortBindings ?? {}).length > 0;
+function publisherOf({ inspect }: TaskContainer, { siblings = [] }: ContainerFacts): ContainerInspect {
+  return siblings.find((sibling) => isPauseOf(sibling, inspect)) ?? inspect;
+}
+
+function hasPortMappings(container: TaskContainer, facts: ContainerFacts): boolean {
+  const bindings = publisherOf(container, facts).HostConfig?.PortBindings ?? {};
+  return facts.containersWithPortMappings?.includes(container.name) === true || Object.keys(bindings).length > 0;
 }

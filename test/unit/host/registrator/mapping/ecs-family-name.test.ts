@@ -109,3 +109,21 @@ test("the family's alias leaves the ID, the checks and the Traefik routes to the
     { id: 'reghost:web:80:shop', tags: ['blue', 'traefik.enable=false'], checks: [{ aliasService: 'reghost:web:80' }] },
   ]);
 });
+
+const twoPorts = { publish: { 8080: ['32769'], 9090: ['32770'] } };
+const onHost = { mode: 'host', expose: ['8080', '9090'] };
+
+test.each<[string, ContainerSpec, string, string]>([
+  ['two ports', twoPorts, 'shop-8080 shop-9090', 'shop-nginx shop'],
+  ['an ignored port', { ...twoPorts, labels: { SERVICE_9090_IGNORE: 'yes' } }, 'shop-8080', 'shop-nginx shop'],
+  ['another name in a label', { publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'api' } }, 'api', 'shop-nginx shop'],
+  ['two exposed ports', onHost, 'shop-8080 shop-9090', 'shop-nginx shop'],
+  ['one of two exposed ports', { ...onHost, labels: { SERVICE_PORT: '8080' } }, 'shop-8080', 'shop-nginx shop'],
+  ['a port that is not exposed', { ...onHost, labels: { SERVICE_PORT: '81' } }, 'shop', 'shop-nginx'],
+  ['that name for one port', { ...twoPorts, labels: { SERVICE_8080_NAME: 'shop' } }, 'shop shop-9090', 'shop-nginx'],
+  ['no port', { labels: { SERVICE_REGISTER: 'true' } }, 'shop', 'shop-nginx'],
+])("one service has the family's name if a container has it in a variable, and %s", (_title, spec, ofApp, ofNginx) => {
+  const mappings = mapTask([mapped('nginx'), container('app', { ...spec, env: ['SERVICE_NAME=shop'] })]);
+  expect(namesOf(mappings)).toEqual([ofNginx, ofApp]);
+  expect(mappings[0]!.services[0]!.id).toBe('reghost:nginx:80');
+});
