@@ -73,7 +73,6 @@ services:
       # `internal` registers the containers' own addresses and ports, because all clients are on the same network.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
-      # `addresses` makes `portolan ps` and the web UI suggest the container's address, because DNS is not published.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
@@ -82,7 +81,6 @@ services:
           label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
         }
         recursors = ["127.0.0.11"]
-        addresses { dns = "${EXAMPLE_SUBNET:-172.30.86}.2 127.0.0.1" }
     command:
       - agent
       - -registrator

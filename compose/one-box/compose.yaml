@@ -38,7 +38,6 @@ services:
       # services publish no ports and cannot conflict with other programs on the host.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
-      # `addresses` makes `portolan ps` and the web UI suggest the container's address, because DNS is not published.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
@@ -47,7 +46,6 @@ services:
           label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
         }
         recursors = ["127.0.0.11"]
-        addresses { dns = "${EXAMPLE_SUBNET:-172.30.85}.2 127.0.0.1" }
     command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
     healthcheck: { interval: 2s } # The services wait for the agent, so they are registered as soon as they start.
     volumes:

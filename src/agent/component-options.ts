@@ -4,6 +4,7 @@ import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import { type HttpListener, httpOptionDefaults, type HttpOptions } from '../http/index.ts';
 import type { LogLevel } from '../base/interfaces/index.ts';
 import { isUnspecified, portolanVersion } from '../base/lib/index.ts';
+import { internalDnsHost } from '../views/index.ts';
 import {
   type HostAddress,
   optionsOfSettings,
@@ -30,6 +31,10 @@ export function dnsAddresses(config: Config): readonly DnsAddress[] {
 function loopbackLimitOf({ limits }: Config, openFilesMax: number): number {
   if (limits.httpMaxConnsPerClient !== httpOptionDefaults.maxConnsPerClient) return 0;
   return Math.max(limits.httpMaxConnsPerClient, Math.min(loopbackConnectionsMax, Math.floor(openFilesMax / 2)));
+}
+
+function dnsHostOf({ addresses: { dns, bind }, registrator }: Config): string | undefined {
+  return dns.some(isUnspecified) ? internalDnsHost(registrator.internal, bind) : dns[0];
 }
 
 /**
@@ -70,7 +75,7 @@ export function httpOptions(
             dir: ui.dir,
             builtInDir: uiDirectory,
             dnsPort: Math.max(0, config.ports.dns),
-            dnsHost: config.addresses.dns.some(isUnspecified) ? '' : (config.addresses.dns[0] ?? ''),
+            dnsHost: dnsHostOf(config) ?? '',
             isInContainer,
             version: portolanVersion,
           }

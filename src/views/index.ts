@@ -1,5 +1,5 @@
 /** The row models, wording and snippets that the CLI and the web UI share. */
-export { type QueryTarget, curlCommand, digCommand } from './query-snippets.ts';
+export { type QueryTarget, curlCommand, digCommand, internalDnsHost } from './query-snippets.ts';
 export { datacenterRows, summarizeDatacenters } from './datacenter-rows.ts';
 export { describeEvent, precedingEvents } from './event-text.ts';
 export {
@@ -77,3 +77,4 @@ export {
 export { type DeployedService, deployedServicesOf } from './applications/deployed-services.ts';
 export { type OverviewRow, overviewRows, stoppedLabel } from './applications/overview-rows.ts';
 export { datacenterFindings } from './findings/datacenter-findings.ts';
+export { faultLabelOf } from './findings/deployed-findings.ts';

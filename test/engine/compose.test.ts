@@ -1,7 +1,9 @@
 // Builds the single-host example in compose/one-box with BuildKit, starts it as its Compose file describes, and queries
 // it from its containers.
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { pollCommand } from './support/poll-command.ts';
@@ -9,6 +11,18 @@ import { pollCommand } from './support/poll-command.ts';
 const kind = 'docker-28';
 const skip = (engineSkipReason({ kind }) ?? (await buildSkipReason())) !== undefined;
 const agentAddress = '172.30.85.2';
+
+const otherNetworks = `
+services:
+  portolan:
+    networks: { box: { ipv4_address: 172.29.1.9 }, app: { ipv4_address: 172.29.2.9 } }
+  stock:
+    dns: !override 172.29.1.9
+    networks: [box, app]
+networks:
+  box: { ipam: { config: !override [{ subnet: 172.29.1.0/24 }] } }
+  app: { ipam: { config: [{ subnet: 172.29.2.0/24 }] } }
+`;
 
 interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
@@ -137,5 +151,19 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     expect(log).not.toContain('is an address inside the container network');
     await compose('down', '-v');
     expect(await build.engine.docker('ps', '-aq')).toBe('');
+  });
+
+  test('with an override for another subnet and a second network, DNS responds on both and where ps suggests', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'portolan-override-'));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const override = join(directory, 'override.yaml');
+    await writeFile(override, otherNetworks);
+    await compose('-f', 'compose.yaml', '-f', override, 'up', '-d', '--no-build', '--wait', 'stock');
+    await waitForInstances('stock', 1);
+    const addresses = ['172.29.1.9', '172.29.2.9'];
+    for (const address of addresses) expect(await resolve('stock.service.consul', address)).toMatch(/^172\.29\.1\./);
+    const suggested = /Query: dig @(\S+)/.exec(await inside('portolan', 'portolan', 'ps'))?.[1];
+    expect(addresses).toContain(suggested);
+    expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://portolan:8500/ui/')).toContain(suggested);
   });
 });

@@ -13,7 +13,7 @@ import type {
   TimelineEvent,
   VirtualAddressesView,
 } from '../../base/model/index.ts';
-import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
+import { capitalize, type QueryTarget, type HostView, hostView, internalDnsHost } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
 export interface HostResponses {
@@ -150,7 +150,7 @@ function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>
   const http = isSocket ? `localhost:${Number(setting('ports.http', 'HTTPPort') ?? 0)}` : url;
   const host = isSocket ? 'localhost' : new URL(url).hostname;
   return {
-    host: dnsHostOf(host, debug['DNSAddrs']),
+    host: dnsHostOf(host, debug),
     dnsPort: Math.max(0, dnsPort),
     domain: typeof domain === 'string' ? domain.replace(/\.$/, '') : 'consul',
     http: http.replace('http://', ''),
@@ -158,10 +158,13 @@ function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>
 }
 
 /** DNS usually listens where the CLI has reached the API, but `addresses.dns` can give a local agent another address. */
-function dnsHostOf(apiHost: string, listeners: unknown): string {
+function dnsHostOf(apiHost: string, debug: Readonly<Record<string, unknown>>): string {
+  const { DNSAddrs: listeners, BindAddr: bind, 'registrator.internal': isInternal } = debug;
   const isLocal = apiHost === 'localhost' || inRange(apiHost, 'loopback');
   const first = Array.isArray(listeners) ? splitHostPort(String(listeners[0]).replace('tcp://', '')) : undefined;
-  return isLocal && first !== undefined && !inRange(first.host, 'unspecified') ? first.host : apiHost;
+  if (!isLocal || first === undefined) return apiHost;
+  if (!inRange(first.host, 'unspecified')) return first.host;
+  return internalDnsHost(isInternal === true, String(bind)) ?? apiHost;
 }
 
 /** Formats a failed agent query, with a remedy if access was denied or if this machine has no agent. */
