@@ -51,6 +51,10 @@ export const doctor = command({
       value: 'CONTAINER',
       help: 'Test the call to NAME from this container. Default: a likely caller on this host, or the default bridge. For a private port, it is a permitted caller or the host.',
     },
+    'show-logs': {
+      kind: 'bool',
+      help: "With -from, quote the recent errors in that container's log, which may contain secrets. Default: only count them.",
+    },
     probe: {
       kind: 'string',
       value: 'JSON',
@@ -93,7 +97,8 @@ export const doctor = command({
     const [name, ...extraArgs] = args;
     if (extraArgs.length > 0) throw new CliError(`Too many arguments (expected 0 or 1, got ${args.length})`);
     if (name === '') throw new CliError('The name must not be empty');
-    const { from, probe } = values;
+    const { from, probe, 'show-logs': showsLogs } = values;
+    if (showsLogs === true && from === undefined) throw new CliError('-show-logs needs -from CONTAINER');
     if (from === '' || (from !== undefined && name === undefined)) {
       throw new CliError('-from needs a container and a name, as in: portolan doctor db:5432 -from shop-web-1');
     }
@@ -124,7 +129,7 @@ export const doctor = command({
       const diagnosis = await (
         name === undefined
           ? diagnoseCluster(agent, nodeSystem)
-          : diagnoseCall(agent, name, { from, system: nodeSystem, openEngine, onSignal })
+          : diagnoseCall(agent, name, { from, showsLogs, system: nodeSystem, openEngine, onSignal })
       ).catch((error: unknown) => {
         throw error instanceof CliError ? error : new CliError(formatQueryError(error), { cause: error });
       });

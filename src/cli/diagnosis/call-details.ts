@@ -1,8 +1,9 @@
 /** Describes what `doctor NAME` has examined, as tables and for scripts. */
-import { describePrivatePorts, formatDuration, formatList, logsCommand } from '../../views/index.ts';
+import { count, describePrivatePorts, formatDuration, formatList, logsCommand } from '../../views/index.ts';
 import type { Diagnosis } from './diagnosis.ts';
 import { isConnected } from './probe/call-probe.ts';
 import { describeCaller } from './steps/explanation.ts';
+import { linesRead } from './trace/logged-errors.ts';
 import { isPrivate, privateNetworksOf } from './trace/private-access.ts';
 import { endpointText } from './trace/select-instances.ts';
 import type { TracedInstance } from './trace/instance-connections.ts';
@@ -21,10 +22,7 @@ export function callDetails(
   const sources = isConnection ? sourcesOf(trace) : [];
   return {
     sections: {
-      'The caller has logged errors, which may concern other calls': trace.loggedErrors.map(({ atMs, text }) => [
-        `${formatDuration(nowMs - atMs)} ago`,
-        text,
-      ]),
+      'The caller has logged errors, which may concern other calls': loggedErrorRows(trace, nowMs),
       'If calls still fail': isConnection ? describeNextSteps(trace, sources).map((line) => [line]) : [],
       Test: describeTest(trace).map((line) => [line]),
       'Who may call': describePrivatePorts(trace.instances.map(({ instance }) => instance.Service)).map((line) => [
@@ -47,11 +45,22 @@ export function callDetails(
       connections: virtualAddress?.connections ?? null,
       instances: rows,
       unusedPorts: trace.unusedPorts,
-      loggedErrors: trace.loggedErrors,
+      loggedErrors: trace.loggedErrors?.latest ?? [],
+      loggedErrorCount: trace.loggedErrors?.count ?? 0,
       sourceAddresses: sources,
       containerCall: access ? { container: caller?.name ?? null, name, addresses: lookup.addresses, attempts } : null,
     },
   };
+}
+
+function loggedErrorRows({ loggedErrors: errors, access }: CallTrace, nowMs: number): readonly (readonly string[])[] {
+  if (errors === undefined || errors.count === 0 || access?.named === undefined) return [];
+  const age = (atMs: number): string => `${formatDuration(nowMs - atMs)} ago`;
+  if (errors.isQuoted) return errors.latest.map(({ atMs, text }) => [age(atMs), text]);
+  return [
+    [`Its log has ${count(errors.count, 'recent error')}, the last one ${age(errors.latest[0]!.atMs)}.`],
+    [`To read them, add -show-logs, or run: ${logsCommand(access.named.name, linesRead)}`],
+  ];
 }
 
 /** A connection that leaves its network is masqueraded, so the server sees the same address as from the host. */

@@ -39,7 +39,8 @@ export function problemFinding(problem: DisplayedProblem, node: string): Finding
   return { code, severity, node, services: [], cause: `${problemHeading(problem)}. ${cause}`, remedy };
 }
 
-export const logsCommand = (container: string): string => `docker logs --tail 50 ${shellQuote(container)}`;
+export const logsCommand = (container: string, lines = 50): string =>
+  `docker logs --tail ${lines} ${shellQuote(container)}`;
 
 export const ago = (atMs: number, nowMs: number): string => `${formatDuration(nowMs - atMs)} ago`;
 

@@ -9,7 +9,7 @@ import type { ProbeRequest, ProbeResult } from '../probe/call-probe.ts';
 import { type ProbeEngine, probeInContainer } from '../probe/probe-container.ts';
 import type { ProbeSystem } from '../probe/system.ts';
 import { type Caller, describeContainer, listCallers, listNetworks, type LocalContainer } from './callers.ts';
-import { type LoggedError, readLoggedErrors } from './logged-errors.ts';
+import { type LoggedErrors, readLoggedErrors } from './logged-errors.ts';
 
 /** The time limit of each use of Docker, in ms. In the probe, each silent resolver takes ten seconds. */
 const timeoutMs = 60_000;
@@ -17,6 +17,8 @@ const timeoutMs = 60_000;
 export interface TraceOptions {
   /** The value of `-from`. */
   readonly from: string | undefined;
+  /** Whether errors from the caller's log are quoted. */
+  readonly showsLogs?: boolean | undefined;
   readonly system: ProbeSystem;
   readonly openEngine: () => Promise<DockerEngine>;
   readonly onSignal: CliIo['onSignal'];
@@ -41,7 +43,7 @@ export interface ContainerAccess {
   /** It is false in the container of an agent on a bridge, which has neither the host's sockets nor its path. */
   readonly isOnHostNetwork: boolean;
   readonly probe: (caller: Caller | undefined, request: ProbeRequest) => Promise<ProbeResult | Untested>;
-  readonly readErrors: (container: string) => Promise<readonly LoggedError[]>;
+  readonly readErrors: (container: string) => Promise<LoggedErrors>;
   readonly readSockets: (container: LocalContainer, port: number) => Promise<ListeningSockets>;
 }
 
@@ -54,7 +56,7 @@ export function isOnHostOf({ queryTarget: { host } }: Host, system: ProbeSystem)
 /** @throws CliError if the named container does not exist. */
 export async function accessContainers(
   host: Host | undefined,
-  { from, system, openEngine, onSignal }: TraceOptions,
+  { from, showsLogs = false, system, openEngine, onSignal }: TraceOptions,
 ): Promise<ContainerAccess | Untested> {
   const hasContainerDns = host?.settings['containerDns'] === true;
   const untested = (reason: string): Untested => ({ reason, isExpected: hasContainerDns || from !== undefined });
@@ -103,7 +105,7 @@ export async function accessContainers(
             untested(messageOf(error)),
           ),
         ),
-      readErrors: (container) => readLoggedErrors(engine, container, system.clock.wallMs()),
+      readErrors: (container) => readLoggedErrors(engine, container, system.clock.wallMs(), showsLogs),
       readSockets: ({ id }, port) => interruptible((abort) => readListeningSockets(engine, id, port, abort)),
     };
   } catch (error) {

@@ -3,7 +3,7 @@ import type { DockerEngine } from '../../../base/interfaces/index.ts';
 import { redactUrls } from '../../../base/lib/index.ts';
 
 /** The number of lines that are read from the end of the log. It reaches past a long stack trace. */
-const linesRead = 200;
+export const linesRead = 200;
 /** The maximum age of a line, in ms. A caller that still fails repeats its error within it. */
 const ageMsMax = 300_000;
 /** The limits of what is quoted from one container, in lines and in characters per line. */
@@ -14,21 +14,34 @@ const timeoutMs = 3_000;
 
 const errorWords = /(?:error|exception)\b|\b(?:err|fatal|panic|failed|denied|refused|expired|cannot|can't|unable)\b/i;
 
-export interface LoggedError {
+interface LoggedError {
   readonly atMs: number;
   readonly text: string;
 }
 
-/** Returns the newest first, and nothing if the log cannot be read. Lines that differ only in numbers count as one. */
+export interface LoggedErrors {
+  readonly count: number;
+  /** Whether the user has asked for the texts. A line can hold a secret in any form, so they are otherwise hidden. */
+  readonly isQuoted: boolean;
+  /** The newest come first. Lines that differ only in numbers are listed once. */
+  readonly latest: readonly LoggedError[];
+}
+
+/** Finds no errors if the log cannot be read. */
 export async function readLoggedErrors(
   engine: DockerEngine,
   container: string,
   nowMs: number,
-): Promise<readonly LoggedError[]> {
+  isQuoted: boolean,
+): Promise<LoggedErrors> {
   const logs = await engine.logs?.(container, linesRead, AbortSignal.timeout(timeoutMs)).catch(() => undefined);
   const errors = (logs?.lines ?? [])
     .filter(({ time, text }) => nowMs - Date.parse(time) < ageMsMax && errorWords.test(text))
     .map(({ time, text }) => ({ atMs: Date.parse(time), text: redactUrls(text).slice(0, lengthMax) }));
   const distinct = new Map(errors.map((error) => [error.text.replaceAll(/\d+/g, ''), error]));
-  return [...distinct.values()].sort((a, b) => b.atMs - a.atMs).slice(0, errorsMax);
+  const latest = [...distinct.values()]
+    .sort((a, b) => b.atMs - a.atMs)
+    .slice(0, errorsMax)
+    .map(({ atMs, text }) => ({ atMs, text: isQuoted ? text : '<hidden>' }));
+  return { count: errors.length, isQuoted, latest };
 }

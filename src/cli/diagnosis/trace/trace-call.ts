@@ -20,7 +20,7 @@ import {
 } from './container-path.ts';
 import { askForRecord } from './evidence.ts';
 import { connectToEach, type TracedInstance, unusedPortsOf } from './instance-connections.ts';
-import type { LoggedError } from './logged-errors.ts';
+import type { LoggedErrors } from './logged-errors.ts';
 import { admits, isPrivate } from './private-access.ts';
 import { askAgent, domainOf, firstLabelOf, type KnownName, readName } from './read-name.ts';
 import { containerPortOf, isConnectable, portsOf } from './select-instances.ts';
@@ -52,7 +52,7 @@ export interface CallTrace extends KnownName, Test {
   /** What this host has recorded of the container's failed connection. */
   readonly callerRecord: ProbeRecord | undefined;
   /** After an open connection, the recent errors of the caller that the user has named. */
-  readonly loggedErrors: readonly LoggedError[];
+  readonly loggedErrors: LoggedErrors | undefined;
   readonly downNodes: readonly Finding[];
   readonly revokedNodes: readonly string[];
   /** The connection that is explained: a failed one if there is one, and preferably one with IPv4. */
@@ -128,7 +128,8 @@ export async function traceCall(agent: AgentClient, text: string, options: Trace
   const hostAttempt = attempt && (isCompared || isFailedNeighbor) ? await system.connect(attempt) : undefined;
   const hostLookup = access && lookup.error && isOutsideName(known.called) ? await system.resolve(name) : undefined;
   const isForwardingOff = isCompared && (await system.readFile('/proc/sys/net/ipv4/ip_forward'))?.trim() === '0';
-  const loggedErrors = access?.named && attempts.some(isConnected) ? await access.readErrors(access.named.name) : [];
+  const loggedErrors =
+    access?.named && attempts.some(isConnected) ? await access.readErrors(access.named.name) : undefined;
   const onHost = { hostAttempt, hostLookup, isForwardingOff, callerRecord, loggedErrors };
   const revokedNodes = revoked.map((node) => node.Node);
   return { ...tested, ...test, from, instances, unusedPorts, downNodes, revokedNodes, attempt, target, ...onHost };

@@ -1096,14 +1096,22 @@ test('a server that rejects the connection with a message is quoted', async () =
 });
 
 describe('success', () => {
-  test("quotes the caller's recent errors once each, without passwords, and does not fail", async () => {
+  test("counts the caller's recent errors, and quotes them neither as text nor as JSON", async () => {
+    const line = { time: '2026-03-01T11:59:50Z', text: 'ERROR login failed: password=hunter2' };
+    const { output, details } = await diagnose(web, { engine: { logs: async () => ({ lines: [line, line] }) } });
+    expect(output).toMatch(/2 recent errors, the last one 10 s ago\.\n.*docker logs --tail 200 \w/);
+    expect(details).toMatchObject({ loggedErrorCount: 2, loggedErrors: [{ text: '<hidden>' }] });
+    expect(output + JSON.stringify(details)).not.toMatch(/hunter2|login failed/);
+  });
+
+  test("with -show-logs, quotes the caller's recent errors once each, without passwords, and does not fail", async () => {
     const lines = [
       ['11:00:00', 'error: an old one'],
       ['11:59:40', '[7] FATAL: too many clients for postgres://shop:hunter2@db'],
       ['11:59:50', '[8] FATAL: too many clients for postgres://shop:hunter2@db'],
       ['11:59:55', 'GET / 200'],
     ].map(([time, text]) => ({ time: `2026-03-01T${time}Z`, text }));
-    const { output, hasFailed } = await diagnose(web, { engine: { logs: async () => ({ lines }) } });
+    const { output, hasFailed } = await diagnose(web, { showsLogs: true, engine: { logs: async () => ({ lines }) } });
     expect(output).toMatch(/has logged errors.*\n {2}10 s ago {2}\[8\] FATAL: too many clients.*\n\n/);
     expect([hasFailed, output.includes('hunter2')]).toEqual([false, false]);
   });

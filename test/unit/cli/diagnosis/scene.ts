@@ -171,6 +171,7 @@ export interface Scene {
   /** The default is `app`, which is also the value of `-from`. */
   readonly caller?: ReturnType<typeof container>;
   readonly from?: string | undefined;
+  readonly showsLogs?: boolean;
   readonly neighbors?: readonly ReturnType<typeof container>[];
   /** Changes the networks `bridge`, `apps` and `other`. */
   readonly networks?: Readonly<Record<string, object>>;
@@ -315,6 +316,7 @@ export async function diagnose(text: string, scene: Scene = {}): Promise<Diagnos
   };
   const diagnosis = await diagnoseCall(agentOf(scene, instances) as never, text, {
     from: 'from' in scene ? scene.from : caller.Id,
+    showsLogs: scene.showsLogs,
     system: systems.host,
     openEngine: async () => engine as never,
     onSignal: () => () => undefined,
