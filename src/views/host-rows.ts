@@ -138,9 +138,9 @@ export function hostView(input: {
         since: startedMs,
       });
     }
-    if (own.length === 0 && deployedOf.has(container.id) && warnings.length === 0) {
-      deployed.push(deployedOf.get(container.id)!);
-    } else if (own.length === 0) {
+    const worker = own.length === 0 ? deployedOf.get(container.id) : undefined;
+    if (worker !== undefined) deployed.push(worker);
+    if (own.length === 0 && (worker === undefined || warnings.length > 0)) {
       const { reason = '', hint = '' } = container.skipped[0] ?? {};
       if (container.startedAt === '') stoppedCount++;
       else excluded.push({ name: container.name, reason, hint, ...(warnings.length > 0 && { warnings }) });

@@ -27,6 +27,7 @@ import {
   rowDetails,
   styled,
   toJsonRow,
+  warningsOfIgnored,
 } from '../host-view/index.ts';
 import type { Cluster, ClusterNode } from './fetch-cluster.ts';
 
@@ -118,7 +119,7 @@ export function clusterPage(cluster: Cluster, options: RenderOptions): readonly 
       ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
       ...findingParagraphs(current === undefined ? [] : exitFindings(current, options.nowMs), width),
       ...(rows.length === 0 ? [] : [head, ...rows.map(({ line }) => line)]),
-      ...(isDown ? [] : deployedParagraph(view, width)),
+      ...(isDown ? [] : [...deployedParagraph(view, width), ...warningsOfIgnored(view, width)]),
       ...(omitted > 0 ? [[styled(`The report omits ${count(omitted, 'container')}.`, 'dim')]] : []),
     ];
   });

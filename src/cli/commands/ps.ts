@@ -15,7 +15,7 @@ import {
   ownReport,
   printable,
   problemParagraphs,
-  toJsonRow,
+  toJsonRows,
   formatQueryError,
   toAnsi,
 } from '../host-view/index.ts';
@@ -34,7 +34,7 @@ export const ps = command({
   description: [
     'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it. A name that this host does not have is looked up on all other hosts.',
     'With -cluster, it lists every host with the age of its report. The containers of a host without a report, such as one with an earlier version, are unknown, and only its services are listed. With -format=json, the result then has one object per host.',
-    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy, a deployed container fails or a port is unintentionally not registered, and 2 on an error, which includes an unreachable Docker daemon and, without -cluster, a name that is not on this host. Warnings about labels and ports that are only exposed do not change it. For a live view, use "portolan top".',
+    'The exit code is 0 if all services are passing or have no check, 1 if a service is unhealthy, a deployed container fails or a port is unintentionally not registered, and 2 on an error, which includes an unreachable Docker daemon and, without -cluster, a name that is not on this host. Warnings about labels and ports that are only exposed do not change it. With -format=json, a deployed container that fails has the field "fault", and is listed even if it has no service. For a live view, use "portolan top".',
   ],
   flags: { ...clientFlags, ...formatFlag, cluster: { kind: 'bool', help: 'List all hosts of the datacenter.' } },
   usageExitCode: exitCodes.error,
@@ -89,7 +89,8 @@ export const ps = command({
     const problems = problemParagraphs(host.problems, Math.min(width, problemWidthMax));
     if (json) {
       for (const line of problems) warn(toAnsi(line, false));
-      writeJson(io, lines.map(toJsonRow));
+      const deployed = host.deployed.filter(({ name }) => (target ?? name) === name);
+      writeJson(io, toJsonRows(lines, deployed));
     } else {
       const services = lines.flatMap(({ service, meta = {} }) =>
         service ? { Service: service.name, Meta: meta } : [],

@@ -13,9 +13,16 @@ export {
 } from './fetch-host.ts';
 export { healthSummary, nameOf, styleOf } from './row-field-formatting.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
-export { containerPage, deployedParagraph, hostPage, allPassing, matchingRows } from './ps-output.ts';
+export {
+  containerPage,
+  deployedParagraph,
+  hostPage,
+  allPassing,
+  matchingRows,
+  warningsOfIgnored,
+} from './ps-output.ts';
 export { findingParagraphs, problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
-export { toJsonRow } from './json-row.ts';
+export { toJsonRow, toJsonRows } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';
 export { clusterAvailability } from './cluster-availability.ts';

@@ -1,7 +1,40 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { readServiceMeta } from '../../base/lib/index.ts';
-import { type HostRow, stateName } from '../../views/index.ts';
+import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/lib/index.ts';
+import { faultLabelOf, type HostRow, stateName } from '../../views/index.ts';
 import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
+
+/**
+ * A deployed container that fails makes the exit code 1, so its rows have the fault. It gets a row if it has no service.
+ * @param deployed The deployed containers that count for the exit code.
+ */
+export function toJsonRows(rows: readonly HostRow[], deployed: readonly DeployedContainer[]): readonly object[] {
+  const broken = deployed.filter(isBroken);
+  const faults = new Map(broken.map(({ id, fault }) => [id, { fault }]));
+  const listed = new Set(rows.map(({ container }) => container?.id));
+  return [
+    ...rows.map((row) => ({ ...toJsonRow(row), ...(row.container && faults.get(row.container.id)) })),
+    ...broken.filter(({ id }) => !listed.has(id)).map(rowOfBroken),
+  ];
+}
+
+function rowOfBroken({ name, image, project, state, startedMs, exitedMs, exitCode, fault }: DeployedContainer): object {
+  const hasExited = state === 'exited';
+  const timeOf = (ms: number): string | null => (ms === 0 ? null : new Date(ms).toISOString());
+  return {
+    container: name,
+    image,
+    started: hasExited ? null : timeOf(startedMs),
+    port: '',
+    service: null,
+    address: null,
+    tags: [],
+    state: 'critical',
+    since: hasExited ? timeOf(exitedMs) : null,
+    reason: `this container of the application ${project} ${faultLabelOf(fault!)}${hasExited ? ` (exit code ${exitCode})` : ''}`,
+    checks: [],
+    fault,
+  };
+}
 
 export function toJsonRow(line: HostRow): object {
   const { container, port, state, since, checks, skipped } = line;

@@ -31,7 +31,7 @@ const paragraph = (text: string, width: number): Line[] =>
   wrapText(printable(text), Math.min(width, textWidthMax)).map((part) => [styled(part)]);
 
 /** An ignored container has no row, and a misspelled label may be the reason why it is ignored. */
-const warningsOfIgnored = ({ view }: Host, width: number): Line[] =>
+export const warningsOfIgnored = (view: HostView, width: number): Line[] =>
   view.excluded.flatMap(({ name, warnings = [] }) =>
     warnings.flatMap((text) => paragraph(`Warning for ${name}: ${text}`, width)),
   );
@@ -47,7 +47,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   const { view, isRegistratorEnabled, engineErrors } = host;
   const summary: Line = [styled(`${host.name}: `), ...healthSummary(host, isWide(renderOptions.width))];
   const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
-  const warnings = warningsOfIgnored(host, renderOptions.width);
+  const warnings = warningsOfIgnored(view, renderOptions.width);
   const deployed = deployedParagraph(view, renderOptions.width);
   const [first] = view.rows;
   if (first === undefined) {

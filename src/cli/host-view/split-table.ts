@@ -5,7 +5,7 @@
 import type { State } from '../../views/index.ts';
 import type { Glyphs } from './glyphs.ts';
 import { styleOf } from './row-field-formatting.ts';
-import { truncate, truncateLine, type Line, type Span, printable, styled, widthOf } from './styled-text.ts';
+import { truncate, truncateLine, type Line, type Span, printable, styled, widthOf, wrapText } from './styled-text.ts';
 
 /** The minimum width of a column that is shrunk to fit, in cells. */
 const columnWidthMin = 12;
@@ -117,8 +117,19 @@ export function drawSplitTable<T>(
     const indent = styled(' '.repeat(widths[left.length]! + gap));
     return [line, ...extraLines.map((text) => row(leftSpans([]), 'none', [indent, styled(text, 'dim')]))];
   };
-  const warningLines = (text = ''): Line[] =>
-    text === '' ? [] : [row(leftSpans([]), 'none', [styled('warning', 'warning'), styled(`: ${text}`)])];
+  const dividerColumn = left.reduce((sum, _, index) => sum + gap + widths[index]!, 1);
+  const warningLines = (text = ''): Line[] => {
+    if (text === '') return [];
+    const indent = ' '.repeat('warning: '.length);
+    const textWidth = Math.max(columnWidthMin, width - dividerColumn - widthOf(`${glyphs.status.none} ${indent}`));
+    // A warning ends with its correction, so it is wrapped, unless the table is part of a screen that scrolls.
+    const [first, ...rest] = renderOptions.range === undefined ? wrapText(printable(text), textWidth) : [text];
+    const parts = [
+      [styled('warning', 'warning'), styled(`: ${first}`)],
+      ...rest.map((part) => [styled(indent + part)]),
+    ];
+    return parts.map((part) => row(leftSpans([]), 'none', part));
+  };
 
   const rows = items.slice(from, to).flatMap((item, index): SplitTableRow[] => {
     const itemIndex = from + index;
@@ -128,7 +139,7 @@ export function drawSplitTable<T>(
     rows.push({ itemIndex: -1, line: row(leftSpans([]), 'none', [styled(footer, 'dim')]) });
   const heads = columns.map(({ head }) => head);
   const head = row(leftSpans(heads), 'none', [...rightSpans(heads, 'none'), styled(tail?.head ?? '')]);
-  return { head, rows, dividerColumn: left.reduce((sum, _, index) => sum + gap + widths[index]!, 1) };
+  return { head, rows, dividerColumn };
 }
 
 /**

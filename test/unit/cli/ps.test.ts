@@ -246,6 +246,17 @@ describe('untrusted text', () => {
     expect(stdout).toContain(`Query: dig @${address} web.service.consul SRV`);
   });
 
+  test.each([
+    [true, '172.30.85.2', '172.30.85.2'],
+    [true, '0.0.0.0', '127.0.0.1'],
+    [false, '172.30.85.2', '127.0.0.1'],
+  ])('with registrator.internal = %s and -bind %s, the dig command asks %s', async (isInternal, BindAddr, address) => {
+    const DebugConfig = { DNSPort: 53, DNSAddrs: ['tcp://0.0.0.0:53'], BindAddr, 'registrator.internal': isInternal };
+    const json = { ...sampleResponses([]).self, DebugConfig };
+    const { stdout } = await ps({ ...sample, 'GET /v1/agent/self': { json } });
+    expect(stdout).toContain(`Query: dig @${address} web.service.consul SRV`);
+  });
+
   test('a service name that is unsafe for DNS or a shell is URL-escaped in the suggested curl command', async () => {
     const { stdout } = await ps(of({ name: 'shop', services: [{ name: `a';reboot;'` }] }));
     expect(stdout).toContain(`Query: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
@@ -406,6 +417,14 @@ describe('warnings and private ports', () => {
     expect(exit).toBe(0);
   });
 
+  test('a narrow terminal shows the end of a long warning', async () => {
+    const warnings = [`${'a long cause '.repeat(12)}and its correction`];
+    const { stdout } = await ps(of({ name: 'web', services: [{ name: 'web' }], warnings }), [], {
+      env: { COLUMNS: '80' },
+    });
+    expect(stdout.replaceAll(/[\s│]+/g, ' ')).toContain(warnings[0]);
+  });
+
   test('the details begin with the warnings', async () => {
     const { stdout } = await ps(routes, ['typo']);
     expect(stdout).toMatch(/^Warning: label SERVICE_NAEM becomes metadata\.\nWarning: other\.\n/);
@@ -423,4 +442,49 @@ test('without an agent at the default address, the error names the commands of a
   const errorAt = (address: string) => formatQueryError(new Error(`dial tcp ${address}: connect: connection refused`));
   expect(errorAt('127.0.0.1:8500')).toContain('portolan host cli');
   expect(errorAt('10.0.0.11:8500')).not.toContain('portolan host cli');
+});
+
+describe('a deployed container that fails', () => {
+  function routesWith(container: SampleContainer, failure: object) {
+    const containers = [container, { name: 'web', services: [{ name: 'web' }] }];
+    const { registrator } = sampleResponses(containers);
+    const { id, name, image } = registrator!.engines[0]!.containers[0]!;
+    const facts = { project: 'shop', service: name, startedMs: now, exitedMs: now, exitCode: 3, registeredAs: [] };
+    const json = { ...registrator, deployed: [{ id, name, image, ...facts, ...failure }] };
+    return { ...of(...containers), 'GET /v1/agent/registrator': { json } };
+  }
+  const task = { name: 'task', ageMs: Infinity };
+  const crashed = { state: 'exited', fault: 'crashed' };
+
+  test('has a JSON row with the cause and all usual fields', async () => {
+    const { exit, stdout } = await ps(routesWith(task, crashed), ['-format=json']);
+    const [web, failed] = JSON.parse(stdout) as [object, object];
+    const reason = 'this container of the application shop crashed (exit code 3)';
+    expect(failed).toMatchObject({ container: 'task', address: null, state: 'critical', fault: 'crashed', reason });
+    expect([exit, Object.keys(failed)]).toEqual([1, [...Object.keys(web), 'fault']]);
+  });
+
+  test.each([
+    ['another name is given', crashed, ['web']],
+    ['it was stopped on purpose', { state: 'exited', fault: 'stopped' }, []],
+  ])('has no JSON row if %s', async (_title, failure, args) => {
+    const { exit, stdout } = await ps(routesWith(task, failure), ['-format=json', ...args]);
+    expect([exit, JSON.parse(stdout)]).toMatchObject([0, [{ container: 'web' }]]);
+  });
+
+  test('has its fault in the JSON row of a passing service', async () => {
+    const routes = routesWith(
+      { name: 'api', services: [{ name: 'api' }] },
+      { state: 'running', fault: 'process-limit' },
+    );
+    const { exit, stdout } = await ps(routes, ['-format=json', 'api']);
+    expect([exit, JSON.parse(stdout)]).toMatchObject([1, [{ state: 'passing', fault: 'process-limit' }]]);
+  });
+
+  test('is counted although it also has a warning', async () => {
+    const { stdout } = await ps(
+      routesWith({ name: 'worker', warnings: ['a typo'] }, { state: 'unhealthy', fault: 'unhealthy' }),
+    );
+    expect(stdout).toMatch(/host-1: 1 failing[^]*Warning for worker: a typo/);
+  });
 });
