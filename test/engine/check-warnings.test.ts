@@ -64,7 +64,7 @@ describe.skipIf(engineSkipReason({ own: true })).each([false, true])('with resid
   test.each([
     ['exit', 'wget -q -O /dev/null http://127.0.0.1/health || exit 1'],
     ['true', 'wget -q -O /dev/null http://127.0.0.1/health || true'],
-    ['pgrep', 'pgrep -f httpd || exit 1'],
+    ['pgrep', 'pgrep -f httpd || exit 2'],
     ['redirected', 'pgrep -f httpd >/dev/null || exit 2'],
     ['grep', 'ps aux | grep -q httpd'],
   ])('%s: "%s" keeps a dead service in DNS, and its correction does not', async (name, command) => {
