@@ -2,10 +2,9 @@
 import { roleLine } from '../input/block.ts';
 import type { Placement, Situation } from '../placement.ts';
 import { changesOf } from './changes.ts';
-import { copyAdvice } from './copy-commands.ts';
 import { splitsOf, surplusInstance } from './instances.ts';
-import { describeArrival, type Loss, lossOf } from './losses.ts';
-import { isMountedBy, locationOf, otherPlaceOf, stateOf } from './places.ts';
+import { arrivalAdvice, type Loss, lossOf } from './losses.ts';
+import { isMountedBy, otherPlaceOf, stateOf } from './places.ts';
 
 const formatLoss = ({ text, remedy }: Loss): string => `${text} ${remedy}`;
 
@@ -50,11 +49,9 @@ function remoteDataOf(situation: Situation, placement: Placement, startsNow: boo
         isMountedBy(site, mount.source) || moves.some((each) => each.next === mount && each.successor === site);
       const from = isCovered ? undefined : otherPlaceOf(placement, site, mount);
       if (from === undefined) return [];
-      const arrival = stateOf(host, mount);
-      const text = `${from.host.name} has data of ${service.name} in ${from.location}. ${describeArrival(host, mount)}`;
-      const options = { isFile: mount.isFile, mayBeFilled: startsNow || arrival !== 'empty' };
-      const remedy = copyAdvice(from, { host, location: locationOf(host, mount) }, options);
-      return [{ text, remedy, isRefused: false, arrival }];
+      const text = `${from.host.name} has data of ${service.name} in ${from.location}.`;
+      const remedy = arrivalAdvice(from, host, mount, startsNow);
+      return [{ text, remedy, isRefused: false, arrival: stateOf(host, mount) }];
     }),
   );
 }

@@ -8,7 +8,7 @@ import { statedRoleOf } from '../paths/relative-paths.ts';
 import { hostsLine, isActive, type Situation } from '../placement.ts';
 import { type Change, leavesOwnData } from './changes.ts';
 import { copyAdvice } from './copy-commands.ts';
-import { locationOf, stateOf } from './places.ts';
+import { locationOf, type Place, stateOf } from './places.ts';
 import { type ComparedChange, contentsOf, dependsOnFiles } from './survey.ts';
 
 export interface Loss {
@@ -37,15 +37,6 @@ function describe({ host, container, old, next, successor, isSamePath }: Change)
   return `${present}, and ${subject}would get ${source} instead.`;
 }
 
-function copyAdviceFor(
-  { host, old, next, successor: { host: to } }: ComparedChange,
-  isFile = next.isFile,
-  mayBeFilled = true,
-): string {
-  const from = { host, location: old.location };
-  return copyAdvice(from, { host: to, location: locationOf(to, next) }, { isFile, mayBeFilled });
-}
-
 /** The file has another mount, another host or another name for the service. */
 function requestedLoss({ request }: Situation, change: Change): Loss | undefined {
   const { host, old, next, successor, isSamePath } = change;
@@ -64,20 +55,33 @@ function requestedLoss({ request }: Situation, change: Change): Loss | undefined
   const arrival = stateOf(successor.host, next);
   // Two hosts may share the storage of a driver or of an absolute path, which a copy would overwrite with itself.
   if (next.hasDriver || next.writtenSource !== undefined)
-    return { text, isRefused, arrival, remedy: `Copy the data first. ${keep}` };
+    return {
+      text,
+      isRefused,
+      arrival,
+      remedy: `Copy the files first, unless the new place has them.${isRefused ? ` ${keep}` : ''}`,
+    };
   const startsNow = !isRefused || request.confirmedVolumes.includes(service.name);
-  const copy = copyAdviceFor({ ...change, next }, next.isFile, startsNow || arrival !== 'empty');
-  const remedy = `${describeArrival(successor.host, next)} ${copy}${startsNow ? '' : `\n${keep}`}`;
-  return { text, isRefused, arrival, remedy };
+  const advice = arrivalAdvice({ host, location: old.location }, successor.host, next, startsNow);
+  return { text, isRefused, arrival, remedy: startsNow ? advice : `${advice}\n${keep}` };
 }
 
-export function describeArrival(host: Host, mount: Mount): string {
+/**
+ * Says what a mount holds on a host, and how its data gets there.
+ * @param startsNow Whether the service starts before the user can copy the data.
+ */
+export function arrivalAdvice(from: Place, host: Host, mount: Mount, startsNow: boolean): string {
   const name = mount.relativePath ?? mount.source;
-  return {
+  const state = stateOf(host, mount);
+  // A later copy would undo the writes that follow a correct move.
+  if (state === 'filled' && startsNow) return `The new container gets the data that ${name} has on ${host.name}.`;
+  const text = {
     empty: `${name} starts empty on ${host.name}.`,
     unknown: `${name} may start empty on ${host.name}.`,
     filled: `${name} already has data on ${host.name}, which needs a new copy only if it is outdated.`,
-  }[stateOf(host, mount)];
+  }[state];
+  const options = { isFile: mount.isFile, mayBeFilled: startsNow || state !== 'empty' };
+  return `${text} ${copyAdvice(from, { host, location: locationOf(host, mount) }, options)}`;
 }
 
 function roleAdvice({ old, next }: ComparedChange): string {
@@ -137,7 +141,8 @@ function lossByRelocation(change: ComparedChange, before: Contents, after: Conte
   const reason = after.names.length === 0 ? 'The new place is empty.' : 'The files in the two places differ.';
   if (isSameHost && old.source !== next.source && next.statedRole === undefined)
     return refuse(reason, roleAdvice(change));
-  const copy = copyAdviceFor(change, before.names[0] === '.');
+  const to = { host: successor.host, location: locationOf(successor.host, next) };
+  const copy = copyAdvice({ host, location: old.location }, to, { isFile: before.names[0] === '.', mayBeFilled: true });
   if (after.names.length === 0) return refuse(reason, copy);
   return refuse(
     reason,

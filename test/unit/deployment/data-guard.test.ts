@@ -108,6 +108,7 @@ describe.each<[string, Sample['running'] & object]>([
 
   test('shows whether the data has arrived, also if it is confirmed', () => {
     expect(move('4MB', ['db']).paths).toEqual([['shop_data', 'b', 'existing data']]);
+    expect(move('4MB', ['db']).warning).not.toMatch(command);
     const { paths, warning } = move('0B', ['db']);
     expect(paths).toEqual([['shop_data', 'b', 'starts empty; a has its data']]);
     expect(warning).toMatch(command);
