@@ -118,7 +118,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect(await statusOf('missing')).toMatch(/^missing critical: .*no such file or directory/s);
       expect(await statusOf('hang')).toBe('hang critical: Timed out (1.5s) running check\n\nbegin\n');
       await checks.stop();
-      expect(await docker.top(plain)).toEqual(['sleep 1000000']);
+      await expect.poll(() => docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
     test('sixty concurrent checks each run at least twice and pass', async () => {
@@ -175,14 +175,17 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
 
-    test('an abort terminates the command', async () => {
+    test('an aborted command runs until its timeout', async () => {
       const abort = new AbortController();
-      const running = real().engine.exec(plain, { argv: ['sleep', '109'], ...limits }, abort.signal);
+      const expire = real().clock.holdNext(short.timeoutMs);
+      const running = real().engine.exec(plain, { argv: ['sleep', '109'], ...short }, abort.signal);
       const outcome = running.catch((error: unknown) => error);
       await waitUntil('the command to run', async () => (await docker.top(plain)).includes('sleep 109'));
       abort.abort(new Error('check removed'));
       expect(await outcome).toMatchObject({ message: 'check removed' });
-      expect(await docker.top(plain)).toEqual(['sleep 1000000']);
+      expect(await docker.top(plain)).toContain('sleep 109');
+      expire();
+      await expect.poll(() => docker.top(plain)).toEqual(['sleep 1000000']);
     });
   });
 

@@ -42,14 +42,14 @@ export interface DockerEngine {
     signal: AbortSignal,
   ): Promise<void>;
   /**
-   * Runs a command inside a running container. After `timeoutMs`, the process in the container is killed (see
-   * platform/docker/exec.ts) and `timedOut` is true.
+   * Runs a command inside a running container. `timeoutMs` after the start of its process, it is killed (see
+   * platform/docker/termination) and `timedOut` is true. An abort rejects the promise, but does not end the command early.
    * @throws EngineError (404 unknown container, 409 not running or paused, …)
    */
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult>;
   /**
    * Prepares a command for repeated runs through a shell that stays in the container.
-   * @param owner Identifies the agent across restarts. A new shell kills the earlier shells of the same owner.
+   * @param owner Identifies the agent across restarts. A new shell kills the idle earlier shells of the same owner.
    */
   repeatedCommand?(container: string, options: CommandOptions, owner: string): RepeatedCommand;
   /** Returns the last `lines` log lines of a container. The caller limits the duration with `signal`. */
@@ -291,6 +291,9 @@ export interface RepeatedCommand {
   /** The container's shell exits when its last command is closed. */
   close(): void;
 }
+
+/** How long the engine may take to start a command's process, in ms. Docker has the same limit for a HEALTHCHECK. */
+export const execStartMsMax = 30_000;
 
 export interface CommandOptions {
   readonly argv: readonly string[];

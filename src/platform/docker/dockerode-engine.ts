@@ -41,7 +41,8 @@ import { hostPort } from '../../base/lib/index.ts';
 import { negotiateApiVersion } from './api-version.ts';
 import { type EngineEndpoint, remoteAddressOf } from './endpoint-resolution.ts';
 import { EventStreamParser } from './event-stream-parser.ts';
-import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
+import type { EngineRequest, EngineTransport } from './exec-api.ts';
+import { DockerExec } from './exec.ts';
 import { DockerHttpAgent } from './http-agent.ts';
 import { readLogs } from './logs.ts';
 import { ResidentCommand } from './resident-shell/command.ts';
@@ -109,7 +110,12 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#exec = new DockerExec({ ...options, transport: this });
-    this.#shells = new ShellPool({ ...options, engine: this, processes: this.#exec });
+    this.#shells = new ShellPool({
+      ...options,
+      engine: this,
+      processes: this.#exec,
+      terminator: this.#exec.terminator,
+    });
   }
 
   get endpoint(): string {

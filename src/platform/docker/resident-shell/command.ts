@@ -1,6 +1,6 @@
 /**
  * Decides for each run of a command between the container's resident shell and an exec. Only the engine can report why a
- * program or container does not run, so the shell is used only while the previous run has ended normally.
+ * program or container does not run, so the shell is used only if the previous run has started its program.
  */
 import {
   type CommandOptions,
@@ -25,7 +25,7 @@ export class ResidentCommand implements RepeatedCommand {
   readonly #owner: string;
   #shell: SharedShell | undefined;
   #nextInspectMs = -Infinity;
-  #hasEndedNormally = false;
+  #hasStartedLastTime = false;
   #mayUseShell: boolean;
 
   constructor(pool: ShellPool, container: string, options: CommandOptions, owner: string) {
@@ -37,11 +37,11 @@ export class ResidentCommand implements RepeatedCommand {
   }
 
   async run(signal: AbortSignal): Promise<ExecResult> {
-    const triesShell = this.#mayUseShell && this.#hasEndedNormally;
-    this.#hasEndedNormally = false;
+    const triesShell = this.#mayUseShell && this.#hasStartedLastTime;
+    this.#hasStartedLastTime = false;
     const fromShell = triesShell ? await this.#runInShell(signal) : undefined;
     const result = fromShell ?? (await this.#pool.deps.engine.exec(this.#container, this.#options, signal));
-    this.#hasEndedNormally = !result.timedOut && !isStartFailure(result);
+    this.#hasStartedLastTime = !isStartFailure(result);
     return result;
   }
 
@@ -51,8 +51,9 @@ export class ResidentCommand implements RepeatedCommand {
   }
 
   async #runInShell(signal: AbortSignal): Promise<ExecResult | undefined> {
-    const { clock } = this.#pool.deps;
+    const { clock, terminator } = this.#pool.deps;
     if (clock.monotonicMs() >= this.#nextInspectMs) await this.#selectShell(signal);
+    if (this.#shell !== undefined) await terminator.admit(this.#shell.container.Id, this.#options.argv);
     const startMs = clock.monotonicMs();
     const result = await this.#shell?.run(this.#options, signal);
     signal.throwIfAborted();
@@ -60,7 +61,7 @@ export class ResidentCommand implements RepeatedCommand {
       if (clock.monotonicMs() - startMs <= repeatWithinMs) return undefined;
       throw new EngineError('the connection to the shell in the container was lost', undefined);
     }
-    // A child has kept the output open. Engines differ in how they treat that, and each such run would need a kill.
+    // A child has kept the output open. Engines differ in how they treat that, and each such run would need a new shell.
     if (result.ended !== undefined && !result.timedOut) this.close();
     const canRepeat = clock.monotonicMs() - startMs <= repeatWithinMs;
     return canRepeat && isStartFailure(result) ? undefined : result;

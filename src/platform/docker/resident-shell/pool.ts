@@ -71,7 +71,7 @@ export class SharedShell {
 
   /** Returns undefined if the shell is unavailable, busy or lost. */
   async run(options: CommandOptions, signal: AbortSignal): Promise<ExecResult | undefined> {
-    const { clock } = this.#deps;
+    const { clock, terminator } = this.#deps;
     this.#discardIfLost();
     if (this.#shell === undefined && this.#starting === undefined && clock.monotonicMs() >= this.#nextStartMs) {
       this.#starting = this.#start().finally(() => (this.#starting = undefined));
@@ -84,19 +84,21 @@ export class SharedShell {
       await waitAtMost(clock, leftMs, this.#running);
     }
     if (this.#shell === undefined || signal.aborted) return undefined;
-    const result = this.#shell.run(options, signal);
+    const result = this.#shell.run(options);
     const onEnd = (): void => {
       this.#running = undefined;
       this.#discardIfLost();
+      if (this.#isClosed) this.#shell?.close();
     };
     this.#running = result.then(onEnd, onEnd);
-    return result;
+    return terminator.detachOnAbort(this.container.Id, result, signal);
   }
 
+  /** A running command keeps the shell until it ends or times out. */
   close(): void {
     this.#isClosed = true;
     this.#discardIfLost();
-    this.#shell?.close();
+    if (this.#running === undefined) this.#shell?.close();
   }
 
   #discardIfLost(): void {

@@ -2,7 +2,7 @@
  * The scripts that the agent sends to a resident shell. Each one reports its progress with the records that `reply.ts`
  * parses. They write no file, and work with BusyBox, dash and Bash.
  */
-import { killScript, markerVariable } from '../exec.ts';
+import { markerVariable } from '../termination/markers.ts';
 
 export type Environment = ReadonlyMap<string, string>;
 
@@ -19,12 +19,18 @@ export function parseEnvironment(bytes: Uint8Array): Environment {
 }
 
 /**
- * Kills the other shells whose marker has this prefix, and prints the environment that the engine gave to this one. The
+ * Reports other shells whose marker has this prefix, and prints the environment that the engine gave to this one. The
  * exit code is 0 if BusyBox prefers its own applets to the programs on the PATH, as some of its builds do.
  */
 export function probeScript(token: string, markPrefix: string): string {
   return `exec 3>&1 2>/dev/null
-${markerVariable}= /bin/sh -c ${quote(killScript)} sh ${markerVariable}=${markPrefix} $$ </dev/null
+for portolan_file in /proc/[0-9]*/environ; do
+  [ "$portolan_file" != /proc/$$/environ ] || continue
+  while IFS= read -r portolan_line || [ -n "$portolan_line" ]; do
+    case "$portolan_line" in *${markerVariable}=${markPrefix}*) echo "${token} found 1" ;; esac
+    portolan_line=
+  done <"$portolan_file"
+done
 echo "${token} started $$"
 cat /proc/$$/environ
 env PATH=/dev/null "$(command -v setsid)" true
@@ -41,9 +47,12 @@ echo "${token} ended 0"
  * - It has its own pipe, so a child that outlives it cannot write into the output of a later run.
  * - It enters the working directory by its path, because the directory may have been replaced.
  *
+ * If the shell is killed, the container's first process inherits both sides of the pipe. They ignore SIGPIPE, so that
+ * they exit with 0 or 1, which PostgreSQL tolerates.
+ *
  * A subshell has no variable for its own process ID, so it resolves `/proc/self`.
  */
-export function runFunction(environment: Environment, workingDir: string, readerMark: string): string {
+export function runFunction(environment: Environment, workingDir: string): string {
   const unset = shellVariables.map((name) => `-u ${name}`);
   const restored = shellVariables
     .filter((name) => environment.has(name))
@@ -57,8 +66,10 @@ export function runFunction(environment: Environment, workingDir: string, reader
       echo "$portolan_token started $portolan_pid" >&3
       exec env ${[...unset, ...restored].join(' ')} "${markerVariable}=$portolan_mark" setsid "$@" </dev/null 2>&1 3>&-
     )
-    echo "$portolan_token exited $?" >&3
-  } | ${markerVariable}=${readerMark} cat
+    portolan_code=$?
+    trap '' PIPE
+    echo "$portolan_token exited $portolan_code" >&3
+  } | { trap '' PIPE; exec cat; }
   echo "$portolan_token ended $?"
 }
 `;

@@ -1,5 +1,4 @@
 /** One shell in a container, which runs one command at a time with the results of an exec. */
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type {
   Clock,
@@ -10,9 +9,11 @@ import type {
   Logger,
   Random,
 } from '../../../base/interfaces/index.ts';
-import { type DockerExec, exitWaitMs } from '../exec.ts';
-import { ShellConnection } from './connection.ts';
-import { Reply } from './reply.ts';
+import type { DockerExec } from '../exec.ts';
+import { ShellConnection } from '../shell-protocol/connection.ts';
+import { Reply } from '../shell-protocol/reply.ts';
+import { newRunMark, shellMarkPrefix } from '../termination/markers.ts';
+import { exitWaitMs, type Terminator } from '../termination/terminator.ts';
 import { parseEnvironment, probeScript, runFunction, runScript } from './scripts.ts';
 
 /** The timeout of each step of a shell's start, in ms. A busy engine is slow, and checks use execs in the meantime. */
@@ -28,7 +29,8 @@ const outputWaitMs = 2_000;
 
 export interface ShellDeps {
   readonly engine: Pick<DockerEngine, 'exec' | 'inspectContainer'>;
-  readonly processes: Pick<DockerExec, 'openShell' | 'killMarked' | 'killLater' | 'recordOrphan'>;
+  readonly processes: Pick<DockerExec, 'openShell'>;
+  readonly terminator: Terminator;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -39,8 +41,6 @@ export class ResidentShell {
   readonly #containerId: string;
   readonly #connection: ShellConnection;
   readonly #mark: string;
-  /** The marker of the process that copies a command's output. A kill of the shell's marker also matches it. */
-  readonly #readerMark: string;
   #searchPath: string | undefined;
 
   private constructor(deps: ShellDeps, containerId: string, connection: ShellConnection, mark: string) {
@@ -48,12 +48,13 @@ export class ResidentShell {
     this.#containerId = containerId;
     this.#connection = connection;
     this.#mark = mark;
-    this.#readerMark = `${mark}-reader`;
+    deps.terminator.supervised.add(mark);
   }
 
   /** @throws Error with the reason why the container has no usable shell. */
   static async start(deps: ShellDeps, { Id, Config }: ContainerInspect, owner: string): Promise<ResidentShell> {
-    const markPrefix = `shell-${createHash('sha256').update(owner).digest('hex')}-`;
+    const markPrefix = shellMarkPrefix(owner);
+    deps.terminator.ownShellPrefixes.add(markPrefix);
     const mark = markPrefix + deps.random.uuid();
     const connection = new ShellConnection(await deps.processes.openShell(Id, mark), deps.clock);
     const shell = new ResidentShell(deps, Id, connection, mark);
@@ -72,36 +73,41 @@ export class ResidentShell {
 
   close(): void {
     this.#connection.close();
+    this.#deps.terminator.supervised.delete(this.#mark);
   }
 
   /** Closes a shell that may not notice it, as after a restart of Docker with live restore. */
   discard(): void {
     this.close();
-    this.#deps.processes.killLater(this.#containerId, this.#mark);
+    this.#deps.terminator.sweepBeforeNextRun(this.#containerId);
   }
 
-  /** Returns undefined if the shell was lost, which says nothing about the command. An abort acts like a timeout. */
-  async run(options: CommandOptions, signal: AbortSignal): Promise<ExecResult | undefined> {
-    const { random, processes } = this.#deps;
-    const mark = random.uuid();
+  /** Returns undefined if the shell was lost, which says nothing about the command. */
+  async run(options: CommandOptions): Promise<ExecResult | undefined> {
+    const { random, terminator } = this.#deps;
+    const mark = newRunMark(random, options.timeoutMs);
+    terminator.supervised.add(mark);
     const reply = new Reply(random.uuid(), options.outputBytesMax);
     this.#connection.send(runScript(reply.token, mark, options.argv, this.#searchPath), reply);
     let result: ExecResult | undefined;
     try {
-      if (await this.#waitForStart(reply)) result = await this.#supervise(reply, mark, options.timeoutMs, signal);
+      if (await this.#waitForStart(reply)) result = await this.#supervise(reply, mark, options);
       return result;
     } finally {
-      if (result === undefined) processes.killLater(this.#containerId, mark);
-      if (result === undefined || !reply.hasEnded) this.close();
+      terminator.supervised.delete(mark);
+      if (result === undefined || !reply.hasEnded || result.ended?.gone === false) this.close();
+      // The command may still be running, and its check may have no next run.
+      if (result === undefined && reply.pid !== undefined) void terminator.sweep(this.#containerId);
     }
   }
 
   /** Defines the shell's function, and verifies with a real run that a command gets the environment of an exec. */
   async #setUp(markPrefix: string, workingDir: string): Promise<void> {
     const probe = await this.#request((token) => probeScript(token, markPrefix));
+    if (probe.hasFound) await this.#deps.terminator.sweep(this.#containerId);
     const expected = parseEnvironment(probe.output.bytes());
     if (probe.exitCode === 0) this.#searchPath = expected.get('PATH') ?? '';
-    const definition = runFunction(expected, workingDir, this.#readerMark);
+    const definition = runFunction(expected, workingDir);
     const trial = await this.#request(
       (token) => definition + runScript(token, this.#mark, ['cat', '/proc/self/environ']),
     );
@@ -129,19 +135,14 @@ export class ResidentShell {
     return (await this.#deps.engine.inspectContainer(this.#containerId)).State?.Paused === true;
   }
 
-  async #supervise(
-    reply: Reply,
-    mark: string,
-    timeoutMs: number,
-    signal: AbortSignal,
-  ): Promise<ExecResult | undefined> {
-    const { clock, engine } = this.#deps;
+  async #supervise(reply: Reply, mark: string, { argv, timeoutMs }: CommandOptions): Promise<ExecResult | undefined> {
+    const { clock, engine, terminator } = this.#deps;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const hasExited = await this.#connection.waitFor(() => reply.exitCode !== undefined, timeoutMs, signal);
+    const hasExited = await this.#connection.waitFor(() => reply.exitCode !== undefined, timeoutMs);
     const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
-    if (hasExited) await this.#connection.waitFor(() => reply.hasEnded, Math.min(leftMs, outputWaitMs), signal);
+    if (hasExited) await this.#connection.waitFor(() => reply.hasEnded, Math.min(leftMs, outputWaitMs));
     // A hung engine also withholds the reply. This request then fails, so that the command is not blamed.
-    if (this.isOpen && !reply.hasEnded && !signal.aborted) await engine.inspectContainer(this.#containerId);
+    if (this.isOpen && !reply.hasEnded) await engine.inspectContainer(this.#containerId);
 
     const { exitCode = null, output } = reply;
     const result = {
@@ -153,17 +154,13 @@ export class ResidentShell {
     if (reply.hasEnded) return exitCode !== null && reply.readerExitCode === 0 ? result : undefined;
     if (!this.isOpen) return undefined;
     // As with an exec, a child that keeps the output open is killed only if the timeout has expired.
-    const sparesChildren = hasExited && leftMs > outputWaitMs && !signal.aborted;
-    return { ...result, ended: await this.#kill(reply, sparesChildren ? this.#readerMark : mark) };
-  }
-
-  /** The shell survives the kill and reaps its children, which the container's first process may never do. */
-  async #kill(reply: Reply, mark: string): Promise<NonNullable<ExecResult['ended']>> {
-    const { processes } = this.#deps;
-    const containerId = this.#containerId;
-    const by = await processes.killMarked(containerId, mark, reply.exitCode === undefined ? reply.pid : undefined);
-    const gone = await this.#connection.waitFor(() => reply.hasEnded, exitWaitMs);
-    if (!gone) processes.recordOrphan({ containerId, mark }, by);
-    return { gone, by };
+    if (hasExited && leftMs > outputWaitMs)
+      return { ...result, ended: { gone: false, by: 'a child was left running' } };
+    const run = { containerId: this.#containerId, argv, mark, shellMark: this.#mark };
+    const { wasSignaled, ...ended } = await terminator.kill(run);
+    if (ended.gone) await this.#connection.waitFor(() => reply.hasEnded, exitWaitMs);
+    if (wasSignaled || !ended.gone || reply.exitCode === undefined) return { ...result, ended };
+    // The command has ended by itself, and the engine was late in delivering the reply.
+    return { exitCode: reply.exitCode, output: output.bytes(), outputBytesTotal: output.bytesTotal, timedOut: false };
   }
 }

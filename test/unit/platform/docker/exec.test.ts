@@ -1,11 +1,13 @@
-// Tests the order of the steps that kill a timed-out command, against a mock engine. test/engine/docker-check.test.ts
-// verifies on a real engine that each kill method works.
+// Tests when a command is killed, against a mock engine. test/engine/check-safety and docker-check.test.ts verify on a
+// real engine how it is killed.
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { programOutput } from '../../../../src/host/checks/output-limit.ts';
 import { EngineError } from '../../../../src/base/interfaces/index.ts';
-import { DockerExec, type EngineRequest, type EngineTransport } from '../../../../src/platform/docker/exec.ts';
+import type { EngineRequest, EngineTransport } from '../../../../src/platform/docker/exec-api.ts';
+import { DockerExec } from '../../../../src/platform/docker/exec.ts';
+import { TreeKill } from '../../../../src/platform/docker/termination/tree-kill.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
@@ -20,16 +22,19 @@ const running: Inspected = { Running: true, ExitCode: null, Pid: 77 };
 const exited: Inspected = { Running: false, ExitCode: 137, Pid: 77 };
 
 let clock: VirtualClock;
-let steps: string[];
+let requests: string[];
+let killTimesMs: number[];
+let log: ReturnType<typeof recordingLogger>;
 let counters: Map<string, number>;
 let exec: DockerExec;
-/** The successive inspect responses for the command. The last one repeats. */
-let inspects: Inspected[];
-/** The outcome of the kill script: either its exit code, or the HTTP status with which the engine refuses to run it. */
-let killer: { exitCode?: number; errorStatus?: number };
+let inspected: Inspected;
+/** Whether a kill ends the command. */
+let isKillable: boolean;
+let isPaused: boolean;
 let streams: PassThrough[];
 let hasShell: boolean;
 let commands: string[][];
+let listedProcesses: string[][];
 
 const frame = (stream: number, text: string): Buffer => {
   const payload = Buffer.from(text);
@@ -40,43 +45,34 @@ const frame = (stream: number, text: string): Buffer => {
 
 beforeEach(() => {
   clock = new VirtualClock({ drain: () => new Promise((resolve) => void setImmediate(resolve)) });
-  steps = [];
-  inspects = [running];
-  killer = { exitCode: 0 };
+  requests = [];
+  killTimesMs = [];
+  log = recordingLogger();
+  inspected = running;
+  isKillable = true;
+  isPaused = false;
   streams = [];
   hasShell = true;
   commands = [];
-  let created = 0;
-  const kills = new Set<string>();
+  vi.spyOn(TreeKill.prototype, 'run').mockImplementation(async function (this: TreeKill) {
+    killTimesMs.push(clock.monotonicMs());
+    this.hasActed = isKillable && inspected.Running;
+    if (this.hasActed) inspected = exited;
+    return [];
+  });
   const transport: EngineTransport = {
     request: async ({ method, path, body }: EngineRequest) => {
+      requests.push(path);
       if (method === 'HEAD' && !hasShell) throw new EngineError('no such file', 404);
       if (method === 'HEAD') return undefined;
-      if (path === '/containers/web/json') return { Id: 'web', State: { Pid: 7 } };
-      if (path.endsWith('/exec')) {
-        const { Cmd, Env } = body as { Cmd: string[]; Env: string[] };
-        commands.push(Cmd);
-        const isKillCommand = Cmd.some((word) => word.includes('kill -9'));
-        steps.push(isKillCommand ? 'kill' : 'create');
-        if (!isKillCommand) expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}$/);
-        else if (killer.errorStatus !== undefined) throw new EngineError('is paused', killer.errorStatus);
-        const Id = `exec${++created}`;
-        if (isKillCommand) kills.add(Id);
-        return { Id };
-      }
-      const id = path.split('/')[2]!;
-      if (kills.has(id)) return { Running: false, ExitCode: killer.exitCode, Pid: 1 };
-      const [next, ...rest] = inspects;
-      if (rest.length > 0) inspects = rest;
-      steps.push(`inspect ${next!.Running ? 'running' : 'gone'} ${next!.Pid}`);
-      return next;
+      if (path === '/containers/web/json') return { Id: 'web', State: { Pid: 7, Running: true, Paused: isPaused } };
+      if (path.endsWith('/top')) return { Titles: ['PID', 'PPID', 'CMD'], Processes: listedProcesses };
+      if (!path.endsWith('/exec')) return inspected;
+      const { Cmd, Env } = body as { Cmd: string[]; Env: string[] };
+      expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}-1000ms$/);
+      return { Id: `exec${commands.push(Cmd)}` };
     },
-    stream: async ({ path }: EngineRequest) => {
-      const stream = new PassThrough();
-      streams.push(stream);
-      if (kills.has(path.split('/')[2]!)) stream.end();
-      return stream;
-    },
+    stream: async () => streams[streams.push(new PassThrough()) - 1]!,
   };
   const metrics = recordingMetrics();
   counters = metrics.counters;
@@ -84,7 +80,7 @@ beforeEach(() => {
     transport,
     clock,
     random: new SeededRandom(1),
-    logger: recordingLogger().logger,
+    logger: log.logger,
     metrics: metrics.metrics,
     procPath: '/nonexistent',
   });
@@ -92,45 +88,95 @@ beforeEach(() => {
 
 const options = { argv: ['probe'], timeoutMs: 1000, outputBytesMax: 4096 };
 
-describe('a timed-out command', () => {
-  test('a timed-out command is killed only after the engine has started it', async () => {
-    inspects = [{ ...running, Pid: 0 }, { Running: false, ExitCode: null, Pid: 0 }, running, exited];
-    const result = exec.run('web', options);
-    await clock.advance(5000);
-    expect(await result).toMatchObject({ timedOut: true, ended: { gone: true } });
-    expect(steps).toEqual([
-      'create',
-      'inspect running 0',
-      'inspect gone 0',
-      'inspect running 77',
-      'kill',
-      'inspect gone 77',
-    ]);
+const succeeded: Inspected = { Running: false, ExitCode: 0, Pid: 77 };
+
+/** Runs the command for ten times its timeout, and returns its result or its error. */
+async function runLong(signal?: AbortSignal): Promise<unknown> {
+  const result = exec.run('web', options, signal).catch((error: unknown) => error);
+  await clock.advance(10_000);
+  return result;
+}
+
+function succeedAfter(delayMs: number): void {
+  clock.after(delayMs, () => {
+    inspected = succeeded;
+    streams.at(-1)!.end();
+  });
+}
+
+describe('the timeout', () => {
+  test('costs a quick command no request', async () => {
+    for (let run = 0; run < 2; run++) {
+      requests = [];
+      succeedAfter(60);
+      await runLong();
+    }
+    expect(requests).toEqual(['/containers/web/exec', '/exec/exec2/json']);
   });
 
-  test('a timed-out command that survives the kill is reported and counted as an orphan', async () => {
-    const result = exec.run('web', options);
-    await clock.advance(10_000);
-    expect(await result).toMatchObject({ exitCode: null, timedOut: true, ended: { gone: false } });
+  test.each([950, 6950])('starts with a process that the engine starts after %i ms', async (delayMs) => {
+    inspected = { ...running, Pid: 0 };
+    clock.after(delayMs, () => (inspected = running));
+    expect(await runLong()).toMatchObject({ exitCode: null, timedOut: true, ended: { gone: true } });
+    expect(killTimesMs).toEqual([delayMs + 1050]);
+  });
+
+  test('does not include a late report of the exit', async () => {
+    isKillable = false;
+    succeedAfter(2500);
+    expect(await runLong()).toMatchObject({ exitCode: 0, timedOut: false });
+  });
+
+  test('still applies after a proxy has closed the connection', async () => {
+    clock.after(300, () => streams[0]!.destroy(new Error('reset')));
+    expect(await runLong()).toMatchObject({ timedOut: true, ended: { gone: true } });
+    expect(killTimesMs).toEqual([1100]);
+  });
+
+  test('lets a command succeed after a proxy has closed the connection', async () => {
+    clock.after(300, () => streams[0]!.end());
+    succeedAfter(800);
+    expect(await runLong()).toMatchObject({ exitCode: 0 });
+    expect(killTimesMs).toEqual([]);
+  });
+
+  test('is not shortened by an abort', async () => {
+    const abort = new AbortController();
+    clock.after(300, () => abort.abort(new Error('removed')));
+    expect(await runLong(abort.signal)).toMatchObject({ message: 'removed' });
+    expect(killTimesMs).toEqual([1100]);
+  });
+});
+
+describe('a command that survives its timeout', () => {
+  const claimsKill = (): boolean => JSON.stringify(log.lines).includes('killed the remaining');
+
+  test('is reported and counted as an orphan', async () => {
+    isKillable = false;
+    expect(await runLong()).toMatchObject({ exitCode: null, timedOut: true, ended: { gone: false } });
     expect(counters.get('docker.exec.orphan')).toBe(1);
   });
 
-  test('a failed kill of a timed-out command is retried once, before the next command in the same container', async () => {
-    killer = { errorStatus: 409 };
-    const first = exec.run('web', options);
-    await clock.advance(10_000);
-    expect((await first).ended).toMatchObject({ gone: false, by: expect.stringContaining('paused or stopped') });
-    killer = { exitCode: 0 };
-    inspects = [{ Running: false, ExitCode: 0, Pid: 78 }];
-    for (const expected of [['kill', 'create'], ['create']]) {
-      steps.length = 0;
-      const next = exec.run('web', options);
-      while (!steps.includes('create')) await clock.advance(0);
-      await clock.advance(0);
-      streams.at(-1)!.end();
-      expect(await next).toMatchObject({ exitCode: 0 });
-      expect(steps.slice(0, expected.length)).toEqual(expected);
+  test('is killed before the next run, if a pause prevented that', async () => {
+    isPaused = true;
+    expect(await runLong()).toMatchObject({ ended: { gone: false, by: 'the container is paused' } });
+    isPaused = false;
+    for (let run = 0; run < 2; run++) {
+      succeedAfter(60);
+      expect(await runLong()).toMatchObject({ exitCode: 0 });
     }
+    expect([killTimesMs, claimsKill()]).toEqual([[10_000], true]);
+  });
+
+  test('delays further runs until it ends, and the log claims no kill', async () => {
+    isKillable = false;
+    for (let run = 0; run < 30; run++) await runLong();
+    expect(commands).toHaveLength(4);
+    expect(await runLong()).toMatchObject({ message: expect.stringContaining('4 earlier runs are still running') });
+    inspected = succeeded;
+    succeedAfter(60);
+    expect(await runLong()).toMatchObject({ exitCode: 0 });
+    expect(claimsKill()).toBe(false);
   });
 });
 
@@ -138,7 +184,7 @@ test('the output contains stdout and stderr, regardless of chunk boundaries', as
   const all = Buffer.concat([frame(1, 'out '), frame(2, 'err '), frame(1, ''), frame(1, 'x'.repeat(300))]);
   await fc.assert(
     fc.asyncProperty(fc.array(fc.nat(all.length), { maxLength: 12 }), async (cuts) => {
-      inspects = [{ Running: false, ExitCode: 1, Pid: 5 }];
+      inspected = { Running: false, ExitCode: 1, Pid: 5 };
       const before = streams.length;
       const result = exec.run('web', options);
       while (streams.length === before) await clock.advance(0);
@@ -160,13 +206,26 @@ describe('a container without a shell', () => {
   beforeEach(() => void (hasShell = false));
 
   async function run(argv: string[], ExitCode: number, written = '', outputBytesMax = 4096) {
-    inspects = [{ Running: false, ExitCode, Pid: 5 }];
+    inspected = { Running: false, ExitCode, Pid: 5 };
     const result = exec.run('web', { ...options, argv, outputBytesMax });
     while (streams.length === 0) await clock.advance(0);
     streams[0]!.end(written);
     const { output, outputBytesTotal, exitCode } = await result;
     return { exitCode, text: programOutput(output, outputBytesTotal) };
   }
+
+  test.each([
+    ['postgres -D /data', '77', /could crash postgres/],
+    ['postgres -D /data', '7', /^tty: /],
+    ['redis-server', '77', /^tty: /],
+  ])('beside %j and a child of process %s, a timeout reports %s', async (first, parentPid, by) => {
+    listedProcesses = [
+      ['7', '2', first],
+      ['77', '2', 'probe'],
+      ['78', parentPid, 'child'],
+    ];
+    expect(await runLong()).toMatchObject({ timedOut: true, ended: { by: expect.stringMatching(by) } });
+  });
 
   test('output with line breaks is not reported as truncated', async () => {
     expect(await run(['probe'], 1, 'refused\r\nagain\r\n')).toEqual({ exitCode: 1, text: 'refused\nagain\n' });

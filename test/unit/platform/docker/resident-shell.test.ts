@@ -6,9 +6,10 @@ import { expect, test, vi } from 'vitest';
 import { type ContainerInspect, EngineError, type ExecResult } from '../../../../src/base/interfaces/index.ts';
 import { ResidentCommand } from '../../../../src/platform/docker/resident-shell/command.ts';
 import { ShellPool } from '../../../../src/platform/docker/resident-shell/pool.ts';
-import { Reply } from '../../../../src/platform/docker/resident-shell/reply.ts';
+import { Reply } from '../../../../src/platform/docker/shell-protocol/reply.ts';
 import { runScript } from '../../../../src/platform/docker/resident-shell/scripts.ts';
-import { recordingLogger } from '../../../helpers/components/checks.ts';
+import { DockerExec } from '../../../../src/platform/docker/exec.ts';
+import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
@@ -57,22 +58,16 @@ function setUp() {
     return script.includes('/proc/self/environ') ? state.trial : state.reply;
   };
   const engine = { exec: vi.fn(async () => state.exec), inspectContainer: vi.fn(async () => state.container) };
-  const processes = {
-    openShell: async () => shells[shells.push(new FakeShell(replyTo)) - 1]!,
-    killMarked: vi.fn(async () => {
-      shells.at(-1)!.print('@ exited 137\n@ ended 0\n');
-      return 'killed';
-    }),
-    killLater: vi.fn(),
-    recordOrphan: vi.fn(),
-  };
-  const pool = new ShellPool({
-    engine,
-    processes,
-    clock,
-    random: new SeededRandom(1),
-    logger: recordingLogger().logger,
+  const processes = { openShell: async () => shells[shells.push(new FakeShell(replyTo)) - 1]! };
+  const deps = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
+  const transport = { request: vi.fn(), stream: vi.fn() };
+  const { terminator } = new DockerExec({ ...deps, transport, metrics: recordingMetrics().metrics });
+  const sweep = vi.spyOn(terminator, 'sweep').mockResolvedValue();
+  const kill = vi.spyOn(terminator, 'kill').mockImplementation(async () => {
+    shells.at(-1)!.print('@ exited 137\n@ ended 0\n');
+    return { gone: true, by: 'killed', wasSignaled: true };
   });
+  const pool = new ShellPool({ ...deps, engine, processes, terminator });
   const run = async (command: ResidentCommand, signal = new AbortController().signal): Promise<ExecResult> => {
     let isSettled = false;
     const result = command.run(signal);
@@ -86,7 +81,7 @@ function setUp() {
     expect(await run(command)).toBe(state.exec);
     return command;
   };
-  return { clock, shells, state, engine, processes, run, add };
+  return { clock, shells, state, engine, terminator, kill, sweep, run, add };
 }
 
 test('a reply is parsed in chunks of every size, and output cannot imitate a record', () => {
@@ -149,7 +144,6 @@ test.each<[string[], Partial<ExecResult>]>([
   [['a\0b'], {}],
   [['-w'], {}],
   [['script'], { exitCode: 255, output: Buffer.from('exec /script: exec format error') }],
-  [['hang'], { exitCode: null, timedOut: true }],
 ])('%j starts no shell', async (argv, result) => {
   const { add, run, state, shells } = setUp();
   state.exec = { ...state.exec, ...result };
@@ -157,57 +151,69 @@ test.each<[string[], Partial<ExecResult>]>([
   expect(shells).toEqual([]);
 });
 
+test('the shell is used after an exec that timed out', async () => {
+  const { add, run, state } = setUp();
+  state.exec = { ...state.exec, exitCode: null, timedOut: true };
+  expect(textOf(await run(await add()))).toBe('shell');
+});
+
 test('a hung command is killed at its timeout, and others use an exec until then', async () => {
-  const { add, run, state, clock, processes, shells } = setUp();
+  const { add, run, state, clock, kill, shells } = setUp();
   const [hung, other] = [await add(), await add()];
   state.reply = `${started}begin`;
   const hanging = hung.run(new AbortController().signal);
   await clock.advance(timeoutMs - 100);
   expect(textOf(await run(other))).toBe('exec');
-  expect(processes.killMarked).not.toHaveBeenCalled();
+  expect(kill).not.toHaveBeenCalled();
   await clock.advance(100);
   expect(await hanging).toMatchObject({ exitCode: null, timedOut: true, output: Buffer.from('begin') });
-  expect(processes.killMarked).toHaveBeenCalledExactlyOnceWith('c1', expect.any(String), 7);
+  expect(kill).toHaveBeenCalledExactlyOnceWith(expect.objectContaining({ containerId: 'c1', argv: ['check'] }));
   expect(shells[0]!.destroyed).toBe(false);
 });
 
 test('a command that survives its kill is reported, and its shell is not used again', async () => {
-  const { add, run, state, processes, shells } = setUp();
+  const { add, run, state, kill, shells } = setUp();
   state.reply = started;
-  processes.killMarked.mockResolvedValue('failed');
+  kill.mockResolvedValue({ gone: false, by: 'failed', wasSignaled: false });
   expect(await run(await add())).toMatchObject({ timedOut: true, ended: { gone: false } });
-  expect(processes.recordOrphan).toHaveBeenCalledOnce();
   expect(shells[0]!.destroyed).toBe(true);
 });
 
-test('an abort kills the command', async () => {
-  const { add, run, state, clock, processes } = setUp();
+test('the run of a removed check keeps its shell, and is killed only at its timeout', async () => {
+  const { add, run, state, clock, kill, shells } = setUp();
   const abort = new AbortController();
+  const command = await add();
   state.reply = started;
   clock.after(500, () => abort.abort(new Error('removed')));
-  await expect(run(await add(), abort.signal)).rejects.toThrow('removed');
-  expect([processes.killMarked.mock.calls.length, clock.monotonicMs()]).toEqual([1, 500]);
+  await expect(run(command, abort.signal)).rejects.toThrow('removed');
+  command.close();
+  await clock.advance(timeoutMs - 501);
+  expect([kill.mock.calls.length, shells[0]!.destroyed]).toEqual([0, false]);
+  await clock.advance(1);
+  expect([kill.mock.calls.length, shells[0]!.destroyed]).toEqual([1, true]);
 });
 
 test('a child that keeps the output open survives, and later runs use execs', async () => {
-  const { add, run, state, processes } = setUp();
+  const { add, run, state, kill } = setUp();
   const command = await add();
   state.reply = `${started}@ exited 1\n`;
   expect(await run(command)).toMatchObject({ exitCode: 1, timedOut: false });
-  expect(processes.killMarked).toHaveBeenCalledExactlyOnceWith('c1', expect.stringMatching(/-reader$/), undefined);
+  expect(kill).not.toHaveBeenCalled();
   expect(textOf(await run(command))).toBe('exec');
 });
 
 test.each([
   [100, { exitCode: 0 }],
   [9_000, { isOutage: true }],
-])('a shell that is lost after %i ms gives %j, and is killed and replaced', async (afterMs, expected) => {
-  const { add, run, state, clock, shells, processes } = setUp();
+])('a shell that is lost after %i ms gives %j, and is abandoned and replaced', async (afterMs, expected) => {
+  const { add, run, state, clock, shells, terminator, kill, sweep } = setUp();
   const command = await add();
   state.reply = started;
   clock.after(afterMs, () => shells[0]!.destroy(new Error('reset')));
   expect(await run(command).catch((error: unknown) => error)).toMatchObject(expected);
-  expect(processes.killLater).toHaveBeenCalledTimes(2);
+  expect(kill).not.toHaveBeenCalled();
+  expect(sweep).toHaveBeenCalledExactlyOnceWith('c1');
+  expect(terminator.supervised.size).toBe(0);
   state.reply = complete('shell');
   await run(command);
   expect(textOf(await run(command))).toBe('shell');

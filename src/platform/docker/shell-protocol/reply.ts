@@ -18,6 +18,8 @@ export class Reply {
   exitCode: number | undefined;
   /** The exit code of the process that copies the output, once the output has ended. */
   readerExitCode: number | undefined;
+  /** Whether the script has found the processes that it searches for. */
+  hasFound = false;
   #pending: Buffer = Buffer.alloc(0);
 
   constructor(nonce: string, outputBytesMax: number) {
@@ -57,10 +59,10 @@ export class Reply {
   #apply(record: string): void {
     const [, kind, digits] = /^ (\w+) (\d{1,10})$/.exec(record) ?? [];
     const value = Number(digits);
-    // The process group is killed after a timeout, and `kill` gives the numbers 0 and -1 other meanings.
     if (kind === 'started' && value > 1) this.pid = value;
     else if (kind === 'exited') this.exitCode = value;
     else if (kind === 'ended') this.readerExitCode = value;
+    else if (kind === 'found') this.hasFound = true;
     else throw new Error('the shell sent a malformed record');
   }
 }

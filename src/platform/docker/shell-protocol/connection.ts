@@ -1,7 +1,7 @@
-/** The connection to a resident shell. It carries one script and its reply at a time. */
+/** The connection to a shell in a container. It carries one script and its reply at a time. */
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { readFrames } from '../exec.ts';
+import { readFrames } from '../exec-output.ts';
 import type { Reply } from './reply.ts';
 
 export class ShellConnection {
@@ -11,7 +11,9 @@ export class ShellConnection {
   #onChange: (() => void) | undefined;
   #isOpen = true;
 
-  constructor(stream: Duplex, clock: Clock) {
+  /** @param reply The reply to a script that the shell got as an argument. */
+  constructor(stream: Duplex, clock: Clock, reply?: Reply) {
+    this.#reply = reply;
     this.#stream = stream;
     this.#clock = clock;
     const close = (): void => this.close();
@@ -29,19 +31,16 @@ export class ShellConnection {
   }
 
   /** Waits until the condition holds, and returns whether it does. The end of the reply or connection also ends the wait. */
-  waitFor(condition: () => boolean, limitMs: number, signal?: AbortSignal): Promise<boolean> {
-    const isOver = (): boolean =>
-      condition() || !this.#isOpen || this.#reply?.hasEnded === true || signal?.aborted === true;
+  waitFor(condition: () => boolean, limitMs: number): Promise<boolean> {
+    const isOver = (): boolean => condition() || !this.#isOpen || this.#reply?.hasEnded === true;
     if (isOver()) return Promise.resolve(condition());
     return new Promise((resolve) => {
       const settle = (): void => {
         timer.cancel();
-        signal?.removeEventListener('abort', settle);
         this.#onChange = undefined;
         resolve(condition());
       };
       const timer = this.#clock.after(limitMs, settle);
-      signal?.addEventListener('abort', settle);
       this.#onChange = (): void => {
         if (isOver()) settle();
       };
