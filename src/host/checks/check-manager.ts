@@ -7,6 +7,7 @@ import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from
 import { ConcurrencyLimiter, redactUrls } from '../../base/lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../../base/model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
+import { ContainerPauses } from './container-pauses.ts';
 import { ContainerSlots } from './container-slots.ts';
 import { IntervalCheck } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
@@ -41,7 +42,7 @@ export const runsMaxPerType = 64;
 const sharedContainerSlots = runsMaxPerType / 2;
 
 /**
- * How long a stop waits for running commands to end, in ms. A hung engine must not block the agent's shutdown, because
+ * How long a stop waits for commands that are being killed, in ms. A hung engine must not block the agent's shutdown, because
  * a supervisor allows only a few seconds for it.
  */
 const stopWaitMs = 1_500;
@@ -141,6 +142,7 @@ class CheckManager implements Checks {
   /** The slots of containers, by pool. */
   readonly #containerSlots = new Map<string, ContainerSlots>();
   readonly #sharedCommands = new SharedCommands();
+  readonly #pauses = new ContainerPauses();
   readonly #tls: CheckTls;
   /** The unfinished runs of removed checks. */
   readonly #ending = new Set<Promise<void>>();
@@ -163,6 +165,7 @@ class CheckManager implements Checks {
   remove(checkId: string): void {
     const running = this.#checks.get(checkId)?.running;
     this.#checks.delete(checkId);
+    this.#pauses.forget(checkId);
     if (running === undefined || running.kind === 'none') return;
     const ended = running.check.stop();
     if (ended === undefined) return;
@@ -212,7 +215,9 @@ class CheckManager implements Checks {
       this.#deps.onStatus(checkId, status, output);
     };
     const onStatus = (status: CheckStatus, output: string): void => report(status, output, false);
+    const { container } = initial;
     if (type === 'ttl') {
+      if (container !== undefined) this.#pauses.record(checkId, container, initial.status, initial.output);
       const { ttlExpiresAtMs, output: lastOutput } = initial;
       const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
       const ttlMs = definition.ttlMs ?? 0;
@@ -220,6 +225,7 @@ class CheckManager implements Checks {
       // container is not ready yet.
       let isEarly = initial.runsEagerly === true;
       const onReport = (status: CheckStatus, output: string): void => {
+        if (container !== undefined) this.#pauses.record(checkId, container, status, output);
         report(status, output, isEarly);
         isEarly = false;
       };
@@ -254,7 +260,7 @@ class CheckManager implements Checks {
     });
     const runsEagerly = initial.restored === true || initial.runsEagerly === true;
     const schedule = new Schedule({ intervalMs, runsEagerly, random });
-    const { container } = initial;
+    const pause = container === undefined ? undefined : this.#pauses.of(container);
     const runLimited = <T>(isSlow: boolean, task: () => Promise<T>): Promise<T> =>
       this.#runLimited(isSlow ? `slow ${type}` : type, container, task);
     const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, runLimited, clock, logger, metrics };
@@ -262,6 +268,7 @@ class CheckManager implements Checks {
       new IntervalCheck({
         ...deps,
         restoredStatus,
+        pause,
         onStatus: (status, output) => onResult(status, output, schedule.isEager),
       });
     if (container === undefined || definition.scriptArgs === undefined)
@@ -364,6 +371,7 @@ class CheckManager implements Checks {
           outputBytesMax,
           engines,
           residentShell: options.residentShell,
+          hasStateCheck: isFromLabels,
           clock,
         });
       default:

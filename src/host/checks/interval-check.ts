@@ -1,6 +1,7 @@
 /** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
 import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
 import type { CheckStatus } from '../../base/model/index.ts';
+import type { PauseState } from './container-pauses.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 import type { Schedule } from './schedule.ts';
 import { superviseRun } from './supervised-run.ts';
@@ -25,6 +26,8 @@ export interface IntervalCheckDeps {
   readonly thresholds: Thresholds;
   /** The status from before the agent restarted. */
   readonly restoredStatus?: CheckStatus | undefined;
+  /** The check does not run while its container is paused, and runs as soon as the pause ends. */
+  readonly pause?: PauseState | undefined;
   /** Runs a task as soon as the concurrency limits allow it. Slow checks have limits of their own. */
   readonly runLimited: <T>(isSlow: boolean, task: () => Promise<T>) => Promise<T>;
   readonly clock: Clock;
@@ -36,8 +39,11 @@ export interface IntervalCheckDeps {
 export class IntervalCheck {
   readonly #options: IntervalCheckDeps;
   readonly #abort = new AbortController();
+  readonly #stopWatchingPause: (() => void) | undefined;
   #timer: Timer;
   #running: Promise<void> = Promise.resolve();
+  #isRunning = false;
+  #hasResumedDuringRun = false;
   #passed = false;
   #isSlow = false;
   #status: CheckStatus | undefined;
@@ -45,32 +51,44 @@ export class IntervalCheck {
   constructor(options: IntervalCheckDeps) {
     this.#options = options;
     this.#status = options.restoredStatus;
+    this.#stopWatchingPause = options.pause?.onResume(() => this.#resume());
     this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }, options.clock.monotonicMs()));
   }
 
   /** Aborts the current run and resolves when it has been cleaned up. */
   async stop(): Promise<void> {
+    this.#stopWatchingPause?.();
     this.#timer.cancel();
     this.#abort.abort(new Error('the check was removed'));
     await this.#running;
     this.#options.runner.close?.();
   }
 
+  #resume(): void {
+    this.#hasResumedDuringRun = this.#isRunning;
+    if (this.#isRunning) return;
+    this.#timer.cancel();
+    this.#timer = this.#schedule(0);
+  }
+
   #schedule(delayMs: number): Timer {
     return this.#options.clock.after(delayMs, () => {
-      this.#running = this.#runAndReschedule();
+      if (this.#options.pause?.isPaused() !== true) this.#running = this.#runAndReschedule();
     });
   }
 
   async #runAndReschedule(): Promise<void> {
     const { schedule, clock, logger, checkId } = this.#options;
     const dueMs = clock.monotonicMs();
+    this.#isRunning = true;
     try {
       await this.#run();
     } catch (error) {
       logger.error('Failed to run a check', { check: checkId, error });
     }
+    this.#isRunning = false;
     if (this.#abort.signal.aborted) return;
+    if (this.#hasResumedDuringRun) return this.#resume();
     const nowMs = clock.monotonicMs();
     this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: nowMs - dueMs }, nowMs));
   }
@@ -96,7 +114,9 @@ export class IntervalCheck {
   }
 
   #report(result: CheckResult): void {
-    const { thresholds, logger, checkId, onStatus } = this.#options;
+    const { thresholds, logger, checkId, onStatus, pause } = this.#options;
+    // The pause may have caused the failure.
+    if (result.status !== 'passing' && (this.#hasResumedDuringRun || pause?.isPaused() === true)) return;
     if (result.isInconclusive === true && this.#status !== undefined && this.#status !== 'critical') {
       onStatus(this.#status, `The check could not run and keeps its last status: ${result.output}`);
       return;

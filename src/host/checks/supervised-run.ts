@@ -1,6 +1,6 @@
 /**
  * Runs a check once and guarantees exactly one result by the deadline, even if the runner throws, never settles or
- * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its process.
+ * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its script.
  */
 import type { Clock, Logger } from '../../base/interfaces/index.ts';
 import { messageOf } from '../../base/lib/index.ts';

@@ -5,6 +5,7 @@
 
 /** The first words of the output of the check that reports a container's state. */
 export const stateNotePrefixes = {
+  paused: 'the container is paused',
   restartLoop: 'restart loop',
   stopping: 'the container is stopping',
 } as const;

@@ -1,6 +1,6 @@
 /**
  * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
- * kills the command, and TLS endpoints work. platform/docker/exec.ts produces error messages that match Consul's.
+ * kills the command, and TLS endpoints work. platform/docker/exec-api.ts produces error messages that match Consul's.
  *
  * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
  */
@@ -9,9 +9,10 @@ import {
   type DockerEngine,
   EngineError,
   type ExecResult,
+  execStartMsMax,
   type RepeatedCommand,
 } from '../../../base/interfaces/index.ts';
-import { withTimeout } from '../../../base/lib/index.ts';
+import { messageOf, withTimeout } from '../../../base/lib/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
 import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.ts';
 
@@ -25,6 +26,9 @@ export const dockerTimeoutMsDefault = 30_000;
 const engineGraceMs = 5_000;
 /** The timeout of the request that tests whether the daemon itself responds, in ms. */
 const probeTimeoutMs = 2_000;
+/** How Docker and Podman refuse an exec in a paused container, and how runc does if the pause begins a moment later. */
+const pausedAtCreation = /is paused|container state improper/;
+const pausedAtStart = /cannot exec in a paused/;
 
 export interface ResidentShellSetting {
   /** Returns the current value of `performance.resident_check_shell`. */
@@ -40,6 +44,8 @@ interface DockerRunnerOptions {
   readonly outputBytesMax: number;
   readonly engines: readonly DockerEngine[];
   readonly residentShell?: ResidentShellSetting | undefined;
+  /** Whether another check makes the service critical while the container is paused. */
+  readonly hasStateCheck?: boolean;
   readonly clock: Clock;
 }
 
@@ -48,6 +54,7 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   /** The engine that had the container in the last run. */
   let containerEngine: DockerEngine | undefined;
   let repeated: RepeatedCommand | undefined;
+  let wasPaused = false;
 
   const close = (): void => {
     repeated?.close();
@@ -63,11 +70,16 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   };
 
   const execute = async (signal: AbortSignal): Promise<CheckResult> => {
+    // A run can meet a pause before the registrator reports it. A second refusal counts, because no report has come.
+    const toleratesPause = options.hasStateCheck === true && !wasPaused;
+    wasPaused = false;
     try {
       containerEngine ??= await findEngine(engines, containerId, signal);
       const result = await runOn(containerEngine, signal);
       const output = programOutput(result.output, result.outputBytesTotal);
       if (result.timedOut) return { status: 'critical', output: timeoutOutput(timeoutMs, output) };
+      wasPaused = result.exitCode !== 0 && pausedAtStart.test(output);
+      if (wasPaused && toleratesPause) return { status: 'critical', output, isInconclusive: true };
       return { status: statusOfExitCode(result.exitCode), output };
     } catch (error) {
       signal.throwIfAborted();
@@ -75,7 +87,8 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
         containerEngine = undefined;
         close();
       }
-      const isInconclusive = error instanceof EngineError && error.isOutage;
+      wasPaused = error instanceof EngineError && pausedAtCreation.test(messageOf(error.cause));
+      const isInconclusive = (error instanceof EngineError && error.isOutage) || (wasPaused && toleratesPause);
       return { status: 'critical', output: (error as Error).message, isInconclusive };
     }
   };
@@ -99,17 +112,23 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   };
 
   return {
-    // The extra time lets `explainDelay` finish its probe of the daemon before the run is reported as timed out.
-    graceMs: engineGraceMs + 2 * probeTimeoutMs,
+    graceMs: execStartMsMax + engineGraceMs,
     close,
     async run(report, signal) {
       if (engines.length === 0) {
         report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });
         return;
       }
-      const overdueTimer = clock.after(timeoutMs + engineGraceMs, () => void explainDelay(signal).then(report));
+      let isOverdue = false;
+      const overdueTimer = clock.after(timeoutMs + engineGraceMs, () => {
+        isOverdue = true;
+        // A daemon that responds may have started the command late, so the run continues.
+        void explainDelay(signal).then((result) => result.isInconclusive === true && report(result));
+      });
       try {
-        report(await execute(signal));
+        const result = await execute(signal);
+        // If only the requests for this container hang, the daemon has no outage.
+        report(isOverdue && result.isInconclusive === true && !wasPaused ? await explainDelay(signal) : result);
       } finally {
         overdueTimer.cancel();
       }

@@ -130,7 +130,7 @@ export class ContainerLifecycle {
   ): Verdict {
     const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
-      if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
+      if (inspect.State?.Paused === true) return { kind: 'present', note: stateNotePrefixes.paused };
       const untilStableMs = this.#isRunStable ? 0 : (this.#starts.at(-1) ?? 0) + stableRunMs - nowMs;
       if (loop !== undefined && untilStableMs > 0) {
         const end = `when its checks pass or it has run for ${formatGoDurationMs(stableRunMs)}`;
