@@ -35,6 +35,10 @@ command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
 command -v etcdctl >/dev/null 2>&1 || missing="$missing etcd-client"
 command -v redis-server >/dev/null 2>&1 || missing="$missing redis-server"
 ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing="$missing postgresql"
+# Health checks run against these databases, also as another user.
+[ -x /usr/sbin/mariadbd ] || missing="$missing mariadb-server-core"
+command -v mariadb >/dev/null 2>&1 || missing="$missing mariadb-client-core"
+[ -x /usr/sbin/gosu ] || missing="$missing gosu"
 [ -x /usr/lib/systemd/systemd ] || missing="$missing systemd"
 if ! command -v busybox >/dev/null 2>&1 || ldd "$(command -v busybox)" >/dev/null 2>&1; then
   missing="$missing busybox-static"
