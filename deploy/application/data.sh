@@ -73,10 +73,12 @@ read_data() {
   fi
 }
 
+# It also lists the project's other data, because the file may have lost the directory that holds a path.
 # Usage: step_list_data HOST AGENT_IMAGE NAME...
 step_list_data() {
   local listed
-  listed=$(read_data "$1" "$2" 'find "$1" -mindepth 1 ! -perm '$parent_mode' -prune ! -empty -printf "present %p\n" 2>/dev/null || true
+  listed=$(read_data "$1" "$2" 'find "$1" -mindepth 1 ! -perm '$parent_mode' -prune ! -empty \
+      -printf "present %p\n" -type l -printf "link %p\t%l\n" 2>/dev/null || true
     shift
     for name; do
       if [ -L "$name" ]; then printf "link %s\t%s\n" "$name" "$(readlink "$name")" && continue; fi

@@ -10,7 +10,6 @@ import {
   checkRelativePaths,
   checkUnknownContents,
   warnOfHomeDirectory,
-  warnOfRemainingPaths,
 } from './checks/path-checks.ts';
 import { checkCapabilities, checkKernels, checkPrivatePorts } from './checks/private-port-checks.ts';
 import {
@@ -31,7 +30,7 @@ import { checkWriters } from './checks/writer-checks.ts';
 import { guardData } from './data/guard.ts';
 import { mountRows } from './data/rows.ts';
 import { contentsSteps, volumeSurveySteps } from './data/survey.ts';
-import { warnOfUnmountedData } from './data/unmounted.ts';
+import { warnOfRemainingPaths, warnOfUnmountedData } from './data/unmounted.ts';
 import { additionsOf } from './derivation/additions.ts';
 import { cleaningSteps, copyingOf, describingSteps, mountPointSteps, readCopies } from './derivation/copies.ts';
 import { type Examination, examine, type Plan, planOf } from './examination.ts';

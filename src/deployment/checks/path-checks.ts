@@ -2,7 +2,6 @@
 import { posix } from 'node:path';
 import { formatFullList } from '../../views/index.ts';
 import { uploadCommand } from '../data/copy-commands.ts';
-import { isCopy } from '../derivation/copies.ts';
 import { roleLine } from '../input/block.ts';
 import { overlap, pathWithin } from '../input/data-names.ts';
 import type { ContainerMount } from '../input/hosts.ts';
@@ -117,24 +116,6 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   (leavesData || isDerived ? refusals : findingsOf(situation, 'declared')).push(
     `${service.name} mounts ${mount.relativePath}, which is a path on ${mount.existing ? 'another host' : 'this workstation'} and is not copied to ${hostNames(lacking)}. ${remedy}`,
   );
-}
-
-/** Only a deployment records such a path, so the next one may not know of it. */
-export function warnOfRemainingPaths({ request, warnings }: Situation, { service, leaving }: Placement): void {
-  for (const site of request.removal === 'application' ? leaving : []) {
-    // Data within Docker's present directory is found again.
-    const isElsewhere = (mount: ContainerMount): boolean =>
-      mount.location.startsWith('/') &&
-      !isCopy(mount) &&
-      mount.location !== `${site.host.copies?.root}/${mount.source}`;
-    for (const { location, target } of mountsOf(site).filter(isElsewhere)) {
-      const path = service.mounts.find((each) => each.target === target)?.relativePath;
-      if (path === undefined) continue;
-      warnings.push(
-        `The data of ${path} stays in ${location} on ${site.host.name}. If a later plan shows another place, write that path in the file.`,
-      );
-    }
-  }
 }
 
 /** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */

@@ -2,7 +2,7 @@
 import { formatList } from '../../views/index.ts';
 import { unknownHostsOf } from '../checks/project-checks.ts';
 import { isDataName, isSharedSource } from '../input/data-names.ts';
-import type { ContainerMount, Host } from '../input/hosts.ts';
+import { type ContainerMount, type Host, linkedPathOf } from '../input/hosts.ts';
 import type { Mount, Service } from '../input/project.ts';
 import {
   declaresSeparateVolumes,
@@ -94,7 +94,7 @@ function separateInstance(situation: Situation, placement: Placement): string | 
   );
   const hasVolume = ({ host }: Site): boolean =>
     named.some(
-      ({ source, statedRole }) => host.filledVolumes.has(source) || (statedRole && host.dataLinks.has(source)),
+      ({ source, statedRole }) => host.filledVolumes.has(source) || (statedRole && linkedPathOf(host, source)),
     );
   for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
     const isNew = target.containers.length === 0;

@@ -1,6 +1,5 @@
 /** Says where the files of a mount are, and what is known about them. */
-import { isDataName } from '../input/data-names.ts';
-import type { Host } from '../input/hosts.ts';
+import { type Host, linkedPathOf } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import { declaresSeparateVolumes, type Placement, type Site } from '../placement.ts';
 
@@ -36,15 +35,19 @@ export function stateOf(host: Host, mount: Mount): 'filled' | 'empty' | 'unknown
 
 /** Returns where another host has the data of a mount. A host that the service leaves comes first. */
 export function otherPlaceOf({ sites, targets, leaving }: Placement, target: Site, mount: Mount): Place | undefined {
-  if (mount.hasDriver || !(isNamedVolume(mount) || isDataName(mount.source))) return undefined;
+  if (mount.hasDriver || !(isNamedVolume(mount) || mount.data || mount.existing)) return undefined;
   const isOwnInstance = (site: Site): boolean => targets.includes(site) && declaresSeparateVolumes(site);
-  for (const site of [...leaving, ...sites].filter((each) => each !== target && !isOwnInstance(each))) {
-    const { host } = site;
-    if (stateOf(host, mount) !== 'filled') continue;
+  for (const { host } of [...leaving, ...sites].filter((each) => each !== target && !isOwnInstance(each))) {
+    if (isNamedVolume(mount) && stateOf(host, mount) === 'filled') return { host, location: mount.source };
+    const location = mount.dataName === undefined ? undefined : dataLocationOf(host, mount.dataName);
     // After a move of Docker's directory, a container still has the former path.
-    const mounted = site.containers.flatMap(({ mounts }) => mounts).find(({ source }) => source === mount.source);
-    const link = host.dataLinks.get(mount.source);
-    return { host, location: mounted?.location ?? (link?.startsWith('/') ? link : locationOf(host, mount)) };
+    const mounted = host.containers.flatMap(({ mounts }) => mounts).find(({ source }) => source === mount.dataName);
+    if (location !== undefined) return { host, location: mounted?.location ?? location };
   }
   return undefined;
+}
+
+/** Returns where a host has files for a relative path. */
+export function dataLocationOf(host: Host, dataName: string): string | undefined {
+  return host.filledVolumes.has(dataName) ? `${host.dataRoot}/${dataName}` : linkedPathOf(host, dataName);
 }

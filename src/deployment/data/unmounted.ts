@@ -1,17 +1,18 @@
-/** Names the data on a host that a new mount leaves out of sight, where no change of a container's own mount shows that. */
+/** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
 import { formatList } from '../../views/index.ts';
 import { isCopy } from '../derivation/copies.ts';
 import { roleLine } from '../input/block.ts';
-import { overlap, pathWithin } from '../input/data-names.ts';
+import { isDataName, overlap, pathWithin } from '../input/data-names.ts';
 import type { Mount } from '../input/project.ts';
 import type { Placement, Site, Situation } from '../placement.ts';
-import { isMountedBy, isNamedVolume, locationOf, stateOf } from './places.ts';
+import { dataLocationOf, isMountedBy, isNamedVolume, locationOf, stateOf } from './places.ts';
 
 export function warnOfUnmountedData(situation: Situation, { service, targets }: Placement): void {
   for (const site of targets) {
     const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
-    for (const mount of service.mounts.filter(({ target }) => !current.has(target))) {
-      const texts = [coveredPart(site, mount), dataBehindCopy(site, mount), dataUnderOtherName(situation, site, mount)];
+    for (const mount of service.mounts) {
+      const texts = [dataBehindCopy(site, mount)];
+      if (!current.has(mount.target)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
       situation.warnings.push(...texts.filter((text) => text !== undefined));
     }
   }
@@ -30,13 +31,14 @@ function coveredPart({ service, host, containers }: Site, mount: Mount): string 
 }
 
 /** The data outlives its containers, as after `remove`. */
-function dataBehindCopy({ service, host }: Site, { isCopied, dataName, relativePath }: Mount): string | undefined {
-  if (!isCopied || dataName === undefined) return undefined;
-  const location = host.filledVolumes.has(dataName) ? `${host.dataRoot}/${dataName}` : host.dataLinks.get(dataName);
-  return (
-    location &&
-    `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. To mount those, state the role of the path:\n  ${roleLine('data', relativePath!)}`
+function dataBehindCopy({ service, host, containers }: Site, mount: Mount): string | undefined {
+  const { isCopied, dataName, relativePath, target } = mount;
+  const location = isCopied && dataName !== undefined ? dataLocationOf(host, dataName) : undefined;
+  const isKnown = containers.some(({ mounts }) =>
+    mounts.some((each) => each.location === location || (each.target === target && isCopy(each))),
   );
+  if (location === undefined || isKnown) return undefined;
+  return `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. To mount those, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
 }
 
 /** A path has another name after its Compose file has moved, and a restore may have omitted the project's name. */
@@ -53,4 +55,20 @@ function dataUnderOtherName({ project }: Situation, { host }: Site, mount: Mount
   const unused = host.allData.filter((name) => !used.some((each) => overlap(each, name)) && !isMountedBy(host, name));
   if (unused.length === 0) return undefined;
   return `${mount.relativePath} is new on ${host.name}, which has data of ${project.name} that the file does not mount: ${formatList(unused.map((name) => `${host.dataRoot}/${name}`))}. If you have renamed the path or moved the Compose file, move that data to ${locationOf(host, mount)}.`;
+}
+
+/** Only its container may show where the data of a relative path is, so a deployment after a removal may not find it. */
+export function warnOfRemainingPaths({ warnings }: Situation, { service, leaving }: Placement): void {
+  for (const { host, containers } of service.replicas === 0 ? leaving : []) {
+    const mounts = containers.flatMap(({ directory, mounts: all }) => all.map((mount) => ({ ...mount, directory })));
+    for (const { source, location, target, directory } of mounts.filter((each) => !isCopy(each))) {
+      const part = isDataName(source) ? source.split('/').slice(2).join('/') : pathWithin(directory, location);
+      const path = service.mounts.find((each) => each.target === target)?.relativePath ?? (part && `./${part}`);
+      const isFoundAgain = !location.startsWith('/') || location === `${host.copies?.root}/${source}`;
+      if (path === undefined || isFoundAgain) continue;
+      warnings.push(
+        `The data of ${path} stays in ${location} on ${host.name}. If a later plan shows another place, write that path in the file.`,
+      );
+    }
+  }
 }

@@ -74,15 +74,24 @@ export function acquisitionOf(situation: Situation, source: Source): Acquisition
 function isBuiltDespitePolicy(situation: Situation, source: Source): boolean {
   const { request, project } = situation;
   const { image, definition } = source.service;
-  if (choosesImagesOnce(situation) || [definition.pull_policy, request.pull].includes('always')) return false;
-  const isOwnBuild = ({ builtBy }: Image): boolean => builtBy === project.name;
+  const isPulled = definition.image !== undefined && [definition.pull_policy, request.pull].includes('always');
+  if (choosesImagesOnce(situation) || isPulled) return false;
+  // Without the project's label, an earlier tag cannot be recognized.
+  const isOwnBuild = ({ localBuild: build }: Image): boolean =>
+    build !== undefined &&
+    (build.project === undefined ? !isBuiltWithTag(source.service) : build.project === project.name);
   const present = presentImageOf(source)?.image;
   if (present === undefined || !isOwnBuild(present) || laterTagOf(situation, source) !== undefined) return false;
   const users = [...project.services.values()].filter((each) => each.image === image);
   const sites = users.flatMap((each) => sitesOf(situation, each));
   // The containerd store can delete a running image when a build takes its name.
-  const runsOwnBuild = sites.some(({ host, containers }) =>
-    containers.some((each) => each.image === image && isOwnBuild(host.initialImages.get(each.imageId) ?? present)),
+  const runsOwnBuild = situation.hosts.some((host) =>
+    host.containers.some(
+      (each) =>
+        each.project === project.name &&
+        each.image === image &&
+        isOwnBuild(host.initialImages.get(each.imageId) ?? present),
+    ),
   );
   return runsOwnBuild && sites.every((site) => storeEvidenceOf(project, withInitialImage(site)) === undefined);
 }

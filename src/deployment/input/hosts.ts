@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
 import { areFilesOfDeployment, portOriginOf } from '../../host/registrator/index.ts';
 import { type ContentsByPath, readContents } from './contents.ts';
-import { withDataName } from './data-names.ts';
+import { pathWithin, withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
 import type { Network } from './project.ts';
@@ -309,6 +309,17 @@ function containerOf(
     hasChangedFile,
     isSurplus: actions.includes('Removing'),
   };
+}
+
+/** Returns the path that a link records for some data, or for a directory that contains it. */
+export function linkedPathOf({ dataLinks }: Host, dataName: string): string | undefined {
+  for (const [name, target] of dataLinks) {
+    const part = name === dataName ? '' : pathWithin(name, dataName);
+    // `..` and `~` are not within the project's directory, although their names are.
+    if (part !== undefined && !/^@(?:parent|home)\b/.test(part) && target.startsWith('/'))
+      return posix.join(target, part);
+  }
+  return undefined;
 }
 
 /** Returns the image from which the script starts its short-lived containers on a host. */

@@ -52,8 +52,8 @@ export interface Image {
   readonly tags: readonly string[];
   readonly taggedMs: number;
   readonly isFromRegistry: boolean;
-  /** The Compose project that has built it on its host. */
-  readonly builtBy: string | undefined;
+  /** It is set if Compose has built it on its host. The classic builder does not record the project. */
+  readonly localBuild: { readonly project: string | undefined } | undefined;
 }
 
 /** The keys are references or IDs. */
@@ -84,6 +84,7 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
   // The versions of Docker print an unset value in different ways.
   const settings = comparedSettings.map((key) => (Object.keys(config?.[key] ?? {}).length > 0 ? config![key] : null));
   const project = labels['com.docker.compose.project'];
+  const isBuild = project !== undefined || 'com.docker.compose.image.builder' in labels;
   const taggedMs = Date.parse(metadata?.LastTagTime ?? '') || 0;
   // The containerd store gives every image its ID as a digest, so only Compose's label reveals a build there.
   const isFromRegistry = (digests ?? []).some((each) => !each.endsWith(id) || project === undefined);
@@ -101,6 +102,6 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
     taggedMs,
     isFromRegistry,
     // `docker load` keeps the label of a build on another machine, but records no time for the tag.
-    builtBy: isFromRegistry || taggedMs <= 0 ? undefined : project,
+    localBuild: isBuild && !isFromRegistry && taggedMs > 0 ? { project } : undefined,
   };
 }

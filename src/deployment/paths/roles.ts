@@ -194,9 +194,7 @@ function asData(
   const paths = [...roles.keys()];
   const role = roles.get(path)!;
   if (role.kind === 'existing') {
-    const isLinked = (outer: InspectedPath): boolean =>
-      roles.get(outer)!.kind === 'existing' || hosts.some(({ dataLinks }) => dataLinks.has(outer.dataName));
-    const isPart = paths.some((each) => partOf(each, path) !== undefined && isLinked(each));
+    const isPart = paths.some((each) => roles.get(each)!.kind === 'existing' && partOf(each, path) !== undefined);
     const existing = { linkName: isPart ? undefined : dataName };
     return { ...mount, source: role.hostPath, isCopied: false, ...(isFile && { isFile }), existing };
   }

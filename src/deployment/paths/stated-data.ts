@@ -1,14 +1,13 @@
 /** Finds where the hosts already keep a path whose stated role is `data`. */
 import { posix } from 'node:path';
-import type { Host } from '../input/hosts.ts';
+import { type Host, linkedPathOf } from '../input/hosts.ts';
 import { isListed, isNamedHost, sitesOf, type Situation } from '../placement.ts';
 import { endsLike, isResolvedTo, partOf, type RelativePath } from './relative-paths.ts';
 
 /** Returns the name of the data, a path of the host, or undefined if the host does not have it. */
 export function sourceOn(host: Host, path: RelativePath, all: readonly RelativePath[]): string | undefined {
   const { dataName } = path;
-  const link = host.dataLinks.get(dataName);
-  const own = mountedSourceOn(host, path) ?? (link?.startsWith('/') ? link : undefined);
+  const own = mountedSourceOn(host, path) ?? linkedPathOf(host, dataName);
   if (own !== undefined || host.volumes.has(dataName)) return own ?? dataName;
   // The host may have it as a part of a directory from "docker compose up".
   const outer = all.findLast((each) => partOf(each, path) !== undefined);

@@ -1,7 +1,7 @@
 /** Plans the creation of the data on its hosts, and the links to what they already have. */
 import { groupBy } from '../../views/index.ts';
 import { pathWithin } from '../input/data-names.ts';
-import { agentImageOf, type Host } from '../input/hosts.ts';
+import { agentImageOf, type Host, linkedPathOf } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import type { Placement } from '../placement.ts';
 import type { Step } from '../steps/step.ts';
@@ -33,7 +33,10 @@ export function dataSteps(placements: readonly Placement[]): readonly Step[] {
 
 export function linkSteps(placements: readonly Placement[]): readonly Step[] {
   return usesOf(placements).flatMap(({ host, mount: { source, existing } }): Step[] =>
-    existing?.linkName === undefined || host.dataRoot === undefined || host.volumes.has(existing.linkName)
+    existing?.linkName === undefined ||
+    host.dataRoot === undefined ||
+    host.volumes.has(existing.linkName) ||
+    linkedPathOf(host, existing.linkName) !== undefined
       ? []
       : [['link_data', host.name, agentImageOf(host), host.dataRoot, existing.linkName, source]],
   );

@@ -259,6 +259,16 @@ describe.each(['never', 'missing', 'if_not_present', 'weekly'])('a service with 
     expect(lastLineOf(sampleWith(own))).toEqual([]);
   });
 
+  test('is also built again after a rename, and after a build by the classic builder', () => {
+    const classic = image('1', { at: 5, config: { Labels: { 'com.docker.compose.image.builder': 'classic' } } });
+    const sample = {
+      ...sampleWith(own, { image: 'app' }),
+      running: { a: [{ name: 'shop-former-1', image: 'app' }] },
+      sections: found('initial', 'a', { app: classic }),
+    };
+    expect(imageSteps(sample)).toEqual(['build a app web']);
+  });
+
   test.each<[string, Sample, object?]>([
     ['in strict mode', { ...sampleWith(own), strict: true }],
     ['with --no-build', sampleWith(own), { builds: false }],
