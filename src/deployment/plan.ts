@@ -121,17 +121,15 @@ export function planDeployment(report: string, request: Request): Plan {
   checkChangedNetworks(situation);
   warnOfChangedVolumes(situation);
   warnOfRemovedNames(situation, placements);
+  const choices = choicesOf(situation, placements);
   for (const placement of placements) {
-    checkImages(situation, placement);
+    checkImages(situation, placement, choices);
     warnOfUpgradingTakeover(situation, placement);
     warnOfCheckedPort(situation, placement);
     checkProxyRoutes(situation, placement);
     warnOfOtherProjects(situation, placement);
   }
-  const reservations = [
-    ...checkChoices(situation, choicesOf(situation, placements)),
-    ...warnOfUndeliveredContent(situation, placements),
-  ];
+  const reservations = [...checkChoices(situation, choices), ...warnOfUndeliveredContent(situation, placements)];
   const actions = situation.refusals.length > 0 ? [] : schedule(situation, placements, calls);
   const copies = readCopies(examination.report, situation, placements);
   const copying = copyingOf(situation.project, placements, copies);

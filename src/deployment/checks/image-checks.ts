@@ -8,17 +8,21 @@ import { hostNames, isStateful, type Placement, type Site, type Situation } from
 import { choosesImagesOnce } from '../severity.ts';
 
 /** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
-export function checkImages(situation: Situation, { service, targets }: Placement): void {
+export function checkImages(situation: Situation, { service, targets }: Placement, choices: readonly Choice[]): void {
   const { project, refusals, warnings } = situation;
   const imageOf = ({ host }: Site) => host.images.get(service.image);
   // One service pulls an image for all that share it.
   const hasFailed = ({ host }: Site): boolean =>
     !choosesImagesOnce(situation) &&
     [...host.failedPulls].some((name) => project.services.get(name)?.image === service.image);
+  const builders = choices.flatMap((each) =>
+    each.service.image === service.image && wasBuilt(each) ? each.acquirers : [],
+  );
+  const mayHavePulled = (site: Site): boolean => !hasFailed(site) && !builders.includes(site.host);
   for (const sites of groupBy(targets, (site) => imageOf(site)?.platform ?? '').values()) {
     const isSuperseded = (site: Site, other: Site): boolean =>
       imageOf(site)?.content !== imageOf(other)?.content &&
-      (!hasFailed(other) || other.containers.some(({ imageId }) => imageId === imageOf(site)?.id));
+      (mayHavePulled(other) || other.containers.some(({ imageId }) => imageId === imageOf(site)?.id));
     const behind = sites.filter((site) => hasFailed(site) && sites.some((other) => isSuperseded(site, other)));
     if (behind.length > 0) {
       refusals.push(

@@ -33,7 +33,7 @@ export function withInitialImage(site: Site): Site {
   return { ...site, host: { ...host, images: image ? new Map([[service.image, image]]) : host.images } };
 }
 
-export const commandLineOf = ({ definition: { entrypoint, command } }: Service): string =>
+const commandLineOf = ({ definition: { entrypoint, command } }: Service): string =>
   [entrypoint ?? [], command ?? []].flat().map(String).join(' ');
 
 /** Returns what shows that a service is a store, as in `it has the port 5432`. A store's data must have one writer. */
