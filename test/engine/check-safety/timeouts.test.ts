@@ -21,7 +21,7 @@ describe.skipIf(engineSkipReason() !== undefined)('a command that times out', op
 
   /** Lets the timeout expire as soon as the command hangs. */
   async function timeOut({ engine, clock }: RealEngine, database: Database, script: string) {
-    const hangs = (line: string): boolean => /^postgres: .*SELECT|^redis-cli|^\S*sleep 9/.test(line);
+    const hangs = (line: string): boolean => /^postgres: .*SELECT|^mariadb|^redis-cli|^\S*sleep 9/.test(line);
     const expire = clock.holdNext(timeoutMs);
     const [result] = await Promise.all([
       engine.exec(database.id, { argv: ['/bin/sh', '-c', script], timeoutMs, outputBytesMax: 4096 }),
@@ -37,6 +37,15 @@ describe.skipIf(engineSkipReason() !== undefined)('a command that times out', op
   }
 
   const hang = '/usr/bin/sleep 999';
+
+  // MariaDB reaps no orphan, and its client handles SIGINT, after which Bash continues.
+  test.each([true, false])('leaves no zombie under Bash beside MariaDB, if remote is %s', async (remote) => {
+    const database = await Database.start(docker, 'mariadb', 'bash');
+    const client = realEngine(docker.host, { remote });
+    await database.run(profiles.mariadb.block);
+    for (const script of commandShapes(profiles.mariadb.probe)) await expectCleanEnd(client, database, script);
+    await database.expectUnharmed();
+  });
 
   describe.each(shells)('under %s', (shell) => {
     test.each(['postgres', 'redis'] as const)('leaves %s unharmed, and no process or zombie', async (kind) => {

@@ -1,7 +1,9 @@
 /** Reaches a container's processes directly. The agent must run on the host or with `--pid=host`. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { constants, readdirSync, readFileSync } from 'node:fs';
+import { open, stat } from 'node:fs/promises';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import type { Delivery, ProcessAccess, ProcFile } from './process-table.ts';
+import { bashScriptFile, type Delivery, type ProcessAccess, type ProcFile } from './process-table.ts';
+import { scriptBytesMax } from './script-continuation.ts';
 
 export class HostAccess implements ProcessAccess {
   readonly description = 'host: signals from the host';
@@ -27,13 +29,14 @@ export class HostAccess implements ProcessAccess {
     return this.firstPid !== undefined && this.#readFile(this.firstPid, 'environ') !== undefined;
   }
 
-  read(file: ProcFile, pids: readonly number[] = this.#listPids()): Promise<ReadonlyMap<number, string>> {
+  async read(file: ProcFile, pids: readonly number[] = this.#listPids()): Promise<ReadonlyMap<number, string>> {
     const texts = new Map<number, string>();
     for (const pid of pids) {
-      const text = this.#readFile(pid, file);
+      const text =
+        file === bashScriptFile ? await readScript(`${this.#procPath}/${pid}/${file}`) : this.#readFile(pid, file);
       if (text !== undefined) texts.set(pid, text.replaceAll('\0', ''));
     }
-    return Promise.resolve(texts);
+    return texts;
   }
 
   send(deliveries: readonly Delivery[]): Promise<void> {
@@ -68,6 +71,22 @@ export class HostAccess implements ProcessAccess {
     } catch {
       return undefined;
     }
+  }
+}
+
+/** The container chooses this file, so the read is limited and does not block the event loop. */
+async function readScript(path: string): Promise<string | undefined> {
+  try {
+    if (!(await stat(path)).isFile()) return undefined;
+    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    try {
+      const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(scriptBytesMax) });
+      return buffer.toString('latin1', 0, bytesRead);
+    } finally {
+      await file.close();
+    }
+  } catch {
+    return undefined;
   }
 }
 

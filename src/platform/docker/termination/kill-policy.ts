@@ -11,6 +11,7 @@
  * and then exits, which meets all three goals. For other parents, the order of the goals decides.
  */
 import { type ContainerProcess, isAlive, type Signal, withDescendants } from './process-table.ts';
+import { hasOnlyOneCommand } from './script-continuation.ts';
 
 export const signalsOfAction = {
   interrupt: ['INT', 'CONT'],
@@ -25,6 +26,8 @@ export type Action = keyof typeof signalsOfAction;
 export interface ProcessHistory {
   /** The arguments, without separators. */
   commandLine: string;
+  /** The start of the file that the process runs, if it is Bash. */
+  script?: string | undefined;
   /** The keys of its children, if it was blocked in wait(2) just before it was stopped. */
   awaitedChildren: readonly string[];
   /** Whether it got SIGINT while that signal had its default action. */
@@ -52,13 +55,13 @@ const wrapper = /^(?:timeout|time|su|runuser|sudo|flock|setsid)$/;
 const interpreter = /^(?:\/[a-z/]*bin\/)?(?:python|perl|php|java)/;
 const shell = /^(?:\/[a-z/]*bin\/)?(?:busybox)?(?:ba|da|a)?sh/;
 const inlineScript = new RegExp(`${shell.source}-[eu]*c`);
-const harmlessContinuation = /(?:\|\||&&|;) *(?:exit|true|false|wait|echo)\b[\w $?!"']*(?=$|[;)]|&&|\|\|)/g;
-const continuation = /\|\||&&|[;\n]|(?:eval|source|trap|\.) /;
 
 /** @param name The program of the container's first process. An unknown program is treated with the same care. */
 export function isHarmedByOrphans(name: string | undefined): boolean {
   return name === undefined || /(?:^|[/-])(?:postgres|postmaster)$/.test(name);
 }
+
+export const isShell = (commandLine: string): boolean => shell.test(commandLine);
 
 export function diesOfInterrupt({ blockedSignals, ignoredSignals, caughtSignals }: ContainerProcess): boolean {
   return ((blockedSignals | ignoredSignals | caughtSignals) & sigint) === 0;
@@ -125,7 +128,7 @@ export class KillPolicy {
   #stopsOnInterrupt(parent: ContainerProcess): boolean {
     const { commandLine } = this.#historyOf(parent);
     const hasOnlyOwnHandlers = (parent.caughtSignals & ~sigchld) === sigint && !commandLine.includes('trap ');
-    if (!shell.test(commandLine) || !hasOnlyOwnHandlers) return false;
+    if (!isShell(commandLine) || !hasOnlyOwnHandlers) return false;
     // Bash can be installed as /bin/sh. Unlike dash and BusyBox, it blocks SIGCHLD while it waits.
     const isWaitingBash = (parent.blockedSignals & sigchld) !== 0;
     if (!isWaitingBash) return true;
@@ -140,11 +143,10 @@ export class KillPolicy {
     return this.#historyOf(parent).awaitedChildren.join() === parent.children.map(({ key }) => key).join();
   }
 
-  /** Recognizes wrappers, and scripts such as `a | b || exit 2` and `a & b & wait`. */
   #hasNoFurtherCommand(parent: ContainerProcess): boolean {
-    const { commandLine } = this.#historyOf(parent);
-    if (!inlineScript.test(commandLine)) return wrapper.test(parent.name);
-    return !continuation.test(commandLine.replaceAll(harmlessContinuation, ''));
+    const { commandLine, script = '' } = this.#historyOf(parent);
+    if (wrapper.test(parent.name)) return true;
+    return hasOnlyOneCommand(inlineScript.test(commandLine) ? commandLine.replace(inlineScript, '') : script);
   }
 
   /** A loop always has a child. `sleep` is safe as an orphan, because it writes nothing and exits with 0. */
@@ -157,7 +159,7 @@ export class KillPolicy {
   /** Returns the children whose status the first process would inherit. After `a & exec b`, b never reaps a. */
   #unreapedChildren(parent: ContainerProcess): readonly ContainerProcess[] {
     const { commandLine } = this.#historyOf(parent);
-    if (shell.test(commandLine)) return [];
+    if (isShell(commandLine)) return [];
     const reaps =
       (parent.caughtSignals & sigchld) !== 0 ||
       this.#isWaiting(parent) ||
@@ -167,7 +169,7 @@ export class KillPolicy {
     if (wrapper.test(parent.name)) return [];
     // A background job ignores SIGQUIT. So do some shells, which catch SIGINT only in the foreground.
     return parent.children.filter((child) => {
-      const isForegroundShell = shell.test(this.#historyOf(child).commandLine) && (child.caughtSignals & sigint) !== 0;
+      const isForegroundShell = isShell(this.#historyOf(child).commandLine) && (child.caughtSignals & sigint) !== 0;
       return (child.ignoredSignals & ~parent.ignoredSignals & sigquit) !== 0 && !isForegroundShell;
     });
   }

@@ -3,7 +3,9 @@ import { isShellMark, markIn } from './markers.ts';
 
 export type Signal = 'STOP' | 'CONT' | 'INT' | 'KILL';
 export type Delivery = readonly [signal: Signal, pid: number];
-export type ProcFile = 'stat' | 'status' | 'environ' | 'cmdline' | 'wchan' | '../uptime';
+/** Bash keeps its script open under this descriptor. */
+export const bashScriptFile = 'fd/255';
+export type ProcFile = typeof bashScriptFile | 'stat' | 'status' | 'environ' | 'cmdline' | 'wchan' | '../uptime';
 
 export interface ProcessAccess {
   /** Names the method in results and in the log. */

@@ -7,7 +7,8 @@ import type { ExecApi } from '../exec-api.ts';
 import { ShellConnection } from '../shell-protocol/connection.ts';
 import { Reply } from '../shell-protocol/reply.ts';
 import { markerVariable } from './markers.ts';
-import type { Delivery, ProcessAccess, ProcFile } from './process-table.ts';
+import { bashScriptFile, type Delivery, type ProcessAccess, type ProcFile } from './process-table.ts';
+import { scriptBytesMax } from './script-continuation.ts';
 
 /** The timeout of one script, in ms. It includes the start of the shell on a busy engine. */
 const scriptTimeoutMs = 10_000;
@@ -133,12 +134,15 @@ function withRecords(script: string, { token }: Reply): string {
 /** Prints `PID TEXT` for each readable file, with semicolons for line breaks. The application's environment is omitted. */
 function readScript(file: ProcFile, pids: readonly number[] | undefined): string {
   const wanted = file === 'environ' ? `*${markerVariable}=*` : '*';
+  const limit = file === bashScriptFile ? `[ \${#text} -lt ${scriptBytesMax} ] || break` : '';
   return `cd /proc || exit
 for pid in ${pids?.join(' ') ?? '[0-9]*'}; do
+  [ -f "$pid/${file}" ] || continue
   text= line=
   while IFS= read -r line || [ -n "$line" ]; do
     case "$line" in ${wanted}) text="\${text:+$text;}$line" ;; esac
     line=
+    ${limit}
   done <"$pid/${file}" && printf '%s %s\\n' "$pid" "$text"
 done`;
 }

@@ -1,7 +1,14 @@
 /** Ends a tree of processes. It stops them, applies one step of the kill policy, and repeats until none is left. */
 import { type Clock, sleep } from '../../../base/interfaces/index.ts';
-import { diesOfInterrupt, KillPolicy, type ProcessHistory, signalsOfAction } from './kill-policy.ts';
-import { type ContainerProcess, isAlive, pidsOf, type ProcessTable, withDescendants } from './process-table.ts';
+import { diesOfInterrupt, isShell, KillPolicy, type ProcessHistory, signalsOfAction } from './kill-policy.ts';
+import {
+  bashScriptFile,
+  type ContainerProcess,
+  isAlive,
+  pidsOf,
+  type ProcessTable,
+  withDescendants,
+} from './process-table.ts';
 
 /** The time limit of one attempt, in ms. Only a very busy host or a process that cannot be signaled reaches it. */
 const attemptMsMax = 20_000;
@@ -67,9 +74,12 @@ export class TreeKill {
     for (const { key } of running) this.#stopped.add(key);
     await this.#waitForAll((each) => !this.#stopped.has(each.key) || this.#isStopped(each), reactionMsMax);
     const commandLines = await access.read('cmdline', pidsOf(running));
+    const shellPids = pidsOf(running).filter((pid) => isShell(commandLines.get(pid) ?? ''));
+    const scripts = await access.read(bashScriptFile, shellPids);
     for (const each of running) {
       const history = this.#historyOf(each);
       history.commandLine = commandLines.get(each.pid) ?? '';
+      history.script = scripts.get(each.pid);
       history.awaitedChildren = waitChannels.get(each.pid) === 'do_wait' ? each.children.map(({ key }) => key) : [];
     }
   }
