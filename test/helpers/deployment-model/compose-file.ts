@@ -3,8 +3,7 @@ import { posix } from 'node:path';
 import type { Network, Service } from '../../../src/deployment/input/project.ts';
 
 export type ServiceDefinition = Service['definition'] & {
-  readonly user?: string;
-  readonly group_add?: readonly (string | number)[];
+  readonly 'x-portolan'?: unknown;
 };
 export type VolumeEntry = NonNullable<ServiceDefinition['volumes']>[number];
 

@@ -12,22 +12,14 @@ import { type Container, type Host, isAnonymous, type Mount } from './host.ts';
 import { type Image, withTag } from './image-store.ts';
 import { CommandFailure, type World } from './world.ts';
 
-/** A change of these keys does not make Compose recreate a container. */
-const uncomparedKeys = new Set([
-  'build',
-  'depends_on',
-  'pull_policy',
-  'pull_refresh_after',
-  'replicas',
-  'scale',
-  'x-hosts',
-]);
+/** A change of these keys or of an extension does not make Compose recreate a container. */
+const uncomparedKeys = new Set(['build', 'depends_on', 'pull_policy', 'pull_refresh_after', 'replicas', 'scale']);
 /** The port that a built image exposes by default. */
 const builtPort = 8000;
 
 function settingsOf(definition: ServiceDefinition): string {
   return JSON.stringify(definition, (key, value: unknown) => {
-    if (uncomparedKeys.has(key)) return undefined;
+    if (uncomparedKeys.has(key) || key.startsWith('x-')) return undefined;
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
     return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
   });
@@ -123,6 +115,7 @@ export class Compose {
     const isAwaited = Object.values(services).some(
       (each) => each.depends_on?.[service]?.condition === 'service_completed_successfully',
     );
+    const restart = definition.deploy?.restart_policy?.condition ?? definition.restart ?? 'no';
     const inlineFiles = this.#filesOf(definition).flatMap(({ target, file, content, environment = '' }) =>
       file === undefined ? [[target, content ?? this.#world.workstation.variables[environment] ?? ''] as const] : [],
     );
@@ -142,7 +135,7 @@ export class Compose {
       configFiles: this.#configFiles,
       mounts: this.#mountsOf(service, predecessor),
       inlineFiles: new Map(inlineFiles),
-      completes: isAwaited && !['always', 'unless-stopped'].includes(definition.restart ?? 'no'),
+      completes: isAwaited && !['always', 'any', 'unless-stopped'].includes(restart),
     };
     this.#host.containers = [...this.#host.containers, container];
   }

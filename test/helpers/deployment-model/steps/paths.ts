@@ -9,14 +9,15 @@ const userId = 1000;
 
 const bytesOf = (files: Files): number => [...files.values()].join('').length;
 
-/** Returns the outermost names of data within a directory, except the empty ones. */
+/** Returns the lines for the outermost data within a directory, unless it is empty. */
 function presentDataIn(files: FileSystem, root: string, directory: string): readonly string[] {
   return files.list(`${root}/${directory}`).flatMap((part) => {
     const name = `${directory}/${part}`;
     const entry = files.entryAt(`${root}/${name}`);
     if (entry === undefined) return presentDataIn(files, root, name);
-    if (entry.type === 'directory') return files.list(`${root}/${name}`).length > 0 ? name : [];
-    return entry.type === 'link' || entry.content !== '' ? name : [];
+    if (entry.type === 'link') return [`present ${name}`, `link ${name}\t${entry.target}`];
+    const isEmpty = entry.type === 'file' ? entry.content === '' : files.list(`${root}/${name}`).length === 0;
+    return isEmpty ? [] : `present ${name}`;
   });
 }
 
@@ -75,7 +76,7 @@ export const pathSteps: Steps = {
     });
     const present =
       script.reportVersion >= 5 ? presentDataIn(files, dockerDirectory, `portolan-data/${file.name}`) : [];
-    return section(`data ${host}`, [dockerDirectory, ...present.map((name) => `present ${name}`), ...lines]);
+    return section(`data ${host}`, [dockerDirectory, ...present, ...lines]);
   },
 
   create_data({ world }, host, _image, root, name, template) {

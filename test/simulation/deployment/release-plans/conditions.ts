@@ -1,0 +1,170 @@
+/** The facts about a difference on which the table's rows depend. They come from the model, and use no code of the planner. */
+import { imageOf, normalize, type ServiceDefinition } from '../../../helpers/deployment-model/compose-file.ts';
+import type { Container, Host, Mount } from '../../../helpers/deployment-model/host.ts';
+import { withoutPlaceholders } from '../../../helpers/deployment-model/workstation.ts';
+import type { Difference } from './differences.ts';
+
+export const overlap = 'replace without downtime';
+export const recreation = 'recreate in place';
+export const stopFirst = /^stop, (?:try, )?then replace$/;
+export const anyReplacement = /^(?:replace without downtime|recreate in place|stop, (?:try, )?then replace)$/;
+
+type Pattern = string | RegExp;
+const matches = (text: string, pattern: Pattern): boolean =>
+  typeof pattern === 'string' ? text === pattern : pattern.test(text);
+
+export const isChange = (found: Difference, aspect: Difference['aspect'], before: Pattern, after: Pattern): boolean =>
+  found.aspect === aspect && matches(found.before, before) && matches(found.after, after);
+
+export const isNewRefusal = (found: Difference, message: RegExp): boolean => isChange(found, 'refusal', '', message);
+export const isLiftedRefusal = (found: Difference, message: RegExp): boolean => isChange(found, 'refusal', message, '');
+
+const servicesOf = ({ scenario }: Difference): Readonly<Record<string, ServiceDefinition>> =>
+  normalize(scenario.world.workstation.file).services;
+
+export const definitionOf = (found: Difference): ServiceDefinition => servicesOf(found)[found.service] ?? {};
+export const startsFirst = (found: Difference): boolean =>
+  definitionOf(found).deploy?.update_config?.order === 'start-first';
+
+/** Whether the later release prints a warning that contains this text. */
+export const warns = ({ results: [, later] }: Difference, text: string): boolean =>
+  later.plan?.warnings.some((warning) => warning.includes(text)) === true;
+
+const initialHostOf = ({ scenario, host }: Difference): Host => scenario.world.host(host);
+
+/** Returns the service's containers before the command, and those after the command of the later release. */
+function containersOf(found: Difference): readonly Container[] {
+  const hosts = [initialHostOf(found), found.results[1].world.host(found.host)];
+  return hosts.flatMap((host) => host.containersOf(found.service));
+}
+
+export const hasData = (found: Difference): boolean =>
+  containersOf(found).some(({ mounts }) => mounts.some(({ isWritable }) => isWritable));
+
+export const keepsImage = (found: Difference): boolean =>
+  new Set(containersOf(found).map(({ imageId }) => imageId)).size === 1;
+
+/** The service has data and runs a database's image. */
+export const isDatabase = (found: Difference): boolean =>
+  hasData(found) && containersOf(found).some(({ image }) => /^(?:postgres|redis)\b/.test(image));
+
+/** The service has data, and it is the application's database or another service names it. */
+export function mayBeStore(found: Difference): boolean {
+  const isNamed = Object.entries(servicesOf(found)).some(
+    ([name, { depends_on: dependencies, environment, command }]) =>
+      name !== found.service && JSON.stringify([dependencies, environment, command]).includes(found.service),
+  );
+  return hasData(found) && (found.service === 'db' || isNamed);
+}
+
+/** Returns the name of the service's image, or the one with which a refusal ends. */
+function referenceOf({ scenario, aspect, service, before, after }: Difference): string {
+  return aspect === 'refusal' ? (before + after).split(' ').at(-1)! : imageOf(scenario.world.workstation.file, service);
+}
+
+/** Returns the services that share the image. One of them decides whether it is pulled or built. */
+export function usersOfImage(found: Difference): readonly string[] {
+  const { file } = found.scenario.world.workstation;
+  return Object.keys(file.services).filter((name) => imageOf(file, name) === referenceOf(found));
+}
+
+export const hasPolicy = (found: Difference, ...policies: readonly string[]): boolean =>
+  usersOfImage(found).some((name) => policies.includes(servicesOf(found)[name]!.pull_policy ?? ''));
+
+export const statesPolicy = (found: Difference): boolean =>
+  usersOfImage(found).some((name) => servicesOf(found)[name]!.pull_policy !== undefined);
+
+export const isBuildable = (found: Difference): boolean =>
+  usersOfImage(found).some((name) => servicesOf(found)[name]!.build !== undefined);
+
+export const isAuxiliaryImage = (found: Difference): boolean =>
+  Object.values(servicesOf(found))
+    .flatMap(({ pre_start: hooks = [], volumes = [] }) => [
+      ...hooks.map(({ image }) => image),
+      ...volumes.map(({ source }) => source),
+    ])
+    .includes(referenceOf(found));
+
+export const hasImage = (found: Difference): boolean =>
+  initialHostOf(found).images.find(referenceOf(found)) !== undefined;
+
+/** Whether a container runs an image that the project has built under the name that the file has now. */
+export function runsOwnBuild(found: Difference): boolean {
+  const isBuilt = (host: Host, image: string): boolean =>
+    host.images.find(image)?.labels?.['com.docker.compose.project'] !== undefined;
+  const reference = referenceOf(found);
+  return (
+    isBuilt(initialHostOf(found), reference) &&
+    found.scenario.world.hosts.some((host) =>
+      host.containers.some(({ image, imageId }) => image === reference && isBuilt(host, imageId)),
+    )
+  );
+}
+
+/** Whether the two releases leave the service with different programs. */
+export function runsOtherCode({ results, host: name, service }: Difference): boolean {
+  const [before, after] = results.map(({ world }) => {
+    const host = world.host(name);
+    return host.images.find(host.containersOf(service)[0]!.imageId)!.content;
+  });
+  return before !== after;
+}
+
+/** Whether the last line of the later release names a service with this image, and `--build`. */
+export const namesSkippedBuild = (found: Difference): boolean =>
+  found.results[1].reservations.some(
+    (text) => text.includes('--build') && usersOfImage(found).some((name) => text.includes(name)),
+  );
+
+/** Whether the difference names a relative path that one service mounts for writing, and another one for reading. */
+export function namesSharedPath(found: Difference): boolean {
+  const mounts = Object.values(servicesOf(found)).flatMap(({ volumes = [] }) => volumes);
+  return mounts.some(
+    ({ source = '', read_only: isReadOnly }) =>
+      source.startsWith('./') &&
+      (found.before + found.after).includes(source.slice(1)) &&
+      mounts.some((other) => other.source === source && other.read_only !== isReadOnly),
+  );
+}
+
+export const isConfirmed = ({ scenario }: Difference): boolean => scenario.options.confirmedVolumes !== undefined;
+
+/** Whether a lifted refusal concerns a call that no dependency requires. It needs a warning if it would work on one host. */
+export function isGuessedCall(found: Difference): boolean {
+  const [, from, to = '', obstacle = ''] =
+    /^(\S+) on .* cannot reach (\S+) on .*?, because (.*)/.exec(found.before) ?? [];
+  if (from === undefined) return false;
+  const { [from]: caller, [to]: callee } = servicesOf(found);
+  const sharesNetwork = Object.keys(caller!.networks ?? {}).some((name) => name in (callee!.networks ?? {}));
+  return caller!.depends_on?.[to]?.required !== true && (warns(found, obstacle) || !sharesNetwork);
+}
+
+/**
+ * Whether a refusal names a relative path whose files the earlier release has really hidden from the container's successor.
+ * A newer version of a file in a copy is no loss, whereas the writes that follow a copy of data are.
+ */
+export function preventsLoss({ scenario, after, results: [earlier] }: Difference): boolean {
+  const [, service, hostName, target] = /^(\S+) on (\S+) keeps (\S+) \(\.\/\S+\) in /.exec(after) ?? [];
+  if (service === undefined) return false;
+  const mountOf = ({ mounts }: Container): Mount | undefined => mounts.find((each) => each.target === target);
+  const oldHost = scenario.world.host(hostName!);
+  const container = oldHost.containersOf(service)[0]!;
+  const old = mountOf(container)!;
+  const files = [...withoutPlaceholders(oldHost.files.read(old.source))];
+  const isHiddenBy = (host: Host, { source }: Mount): boolean => {
+    const visible = host.files.read(source);
+    if (source.includes('/portolan-files/')) return files.some(([name]) => !visible.has(name));
+    if (host.name === hostName && host.files.realPath(source) === host.files.realPath(old.source)) return false;
+    return (
+      files.some(([name, content]) => visible.get(name) !== content) ||
+      (old.isWritable && container.status === 'running')
+    );
+  };
+  // A renamed service begins with its former name.
+  return earlier.world.hosts.some((host) =>
+    host.containers
+      .filter((each) => each.service.startsWith(service))
+      .flatMap((each) => mountOf(each) ?? [])
+      .some((mount) => isHiddenBy(host, mount)),
+  );
+}

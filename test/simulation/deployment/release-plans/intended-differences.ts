@@ -1,0 +1,176 @@
+/** The table of the intended differences between releases. Any other difference is a fault. */
+import type { Version } from '../../../helpers/deployment-model/programs.ts';
+import { releasedVersions } from '../../../helpers/releases.ts';
+import {
+  anyReplacement,
+  definitionOf,
+  hasData,
+  hasImage,
+  hasPolicy,
+  isAuxiliaryImage,
+  isBuildable,
+  isChange,
+  isConfirmed,
+  isDatabase,
+  isGuessedCall,
+  isLiftedRefusal,
+  isNewRefusal,
+  keepsImage,
+  mayBeStore,
+  namesSkippedBuild,
+  namesSharedPath,
+  overlap,
+  preventsLoss,
+  recreation,
+  runsOwnBuild,
+  startsFirst,
+  statesPolicy,
+  stopFirst,
+  usersOfImage,
+  warns,
+} from './conditions.ts';
+import type { Difference } from './differences.ts';
+
+export interface Row {
+  /** The release that has introduced the difference. After a release, its number replaces `checkout`. */
+  readonly since: Version;
+  readonly reason: string;
+  readonly matches: (found: Difference) => boolean;
+}
+
+const copy = /\/portolan-files\//;
+
+export const rows: readonly Row[] = [
+  {
+    since: '0.6.0',
+    reason: 'A writable relative path is accepted, as data or as a copy.',
+    matches: (found) => isLiftedRefusal(found, /a writable path is never copied to a host/),
+  },
+  {
+    since: '0.6.0',
+    reason:
+      'The role of a writable path also applies to its readers, and --confirm-volumes makes a tracked one a copy.',
+    matches: (found) =>
+      (isChange(found, 'mounts', /^\/home\//, copy) && isConfirmed(found)) ||
+      (namesSharedPath(found) &&
+        (isChange(found, 'mounts', copy, /:ro$/) ||
+          isLiftedRefusal(found, /which does not exist$/) ||
+          isNewRefusal(found, /is a path on another host|local database|was copied for/) ||
+          (isNewRefusal(found, /would get a copy/) && isConfirmed(found)))),
+  },
+  {
+    since: '0.6.0',
+    reason: 'A call that only a variable or a command suggests is a guess, so its obstacle only warns.',
+    matches: isGuessedCall,
+  },
+  {
+    since: '0.6.0',
+    reason: 'A present image is pulled only when its pull_policy makes "docker compose up" pull it.',
+    matches: (found) =>
+      (isLiftedRefusal(found, / cannot pull /) ||
+        (isChange(found, 'acquisition', 'pull', 'none') && hasImage(found))) &&
+      hasPolicy(found, 'missing', 'if_not_present', 'daily', 'refresh'),
+  },
+  {
+    since: '0.6.0',
+    reason: 'A host gets the image of a hook or of a mount before any change, and the command stops if it cannot.',
+    matches: (found) =>
+      (isNewRefusal(found, / lacks the image /) ||
+        isLiftedRefusal(found, / lacks the image /) ||
+        isChange(found, 'acquisition', 'none', 'pull')) &&
+      isAuxiliaryImage(found),
+  },
+  {
+    since: '0.6.0',
+    reason: 'As with Compose, a failed pull is no error for a service that can be built.',
+    matches: (found) => isLiftedRefusal(found, / cannot pull /) && isBuildable(found) && hasPolicy(found, 'always'),
+  },
+  {
+    since: '0.6.0',
+    reason:
+      'With a pull_policy, no build replaces the image of a store, a pulled or loaded one, or one that does not run. The last line says so.',
+    matches: (found) =>
+      isChange(found, 'acquisition', 'build', 'none') &&
+      statesPolicy(found) &&
+      namesSkippedBuild(found) &&
+      (!runsOwnBuild(found) || usersOfImage(found).some((service) => mayBeStore({ ...found, service }))),
+  },
+  {
+    since: '0.6.0',
+    reason:
+      'A service with data keeps its old containers for a return, if its image stays or the file asks for a rollback.',
+    matches: (found) =>
+      isChange(found, 'method', recreation, stopFirst) &&
+      hasData(found) &&
+      (keepsImage(found) || definitionOf(found).deploy?.update_config?.failure_action === 'rollback'),
+  },
+  {
+    since: '0.6.0',
+    reason: '"order: start-first" takes effect, except for a database.',
+    matches: (found) => isChange(found, 'method', anyReplacement, overlap) && startsFirst(found) && !isDatabase(found),
+  },
+  {
+    since: '0.6.0',
+    reason: 'A service with pre_start is recreated in place, because Compose runs the hook only then.',
+    matches: (found) => isChange(found, 'method', anyReplacement, recreation) && 'pre_start' in definitionOf(found),
+  },
+  {
+    since: '0.6.0',
+    reason:
+      'A service whose default route is on macvlan gets no resolver, and calls across hosts are refused, because both would use the LAN.',
+    matches: (found) =>
+      isNewRefusal(found, /because the network lan has the default route/) ||
+      (found.aspect === 'additions' &&
+        definitionOf(found).networks?.['lan']?.gw_priority !== undefined &&
+        found.before === 'dns=172.17.0.1' &&
+        found.after === 'none'),
+  },
+  {
+    since: 'checkout',
+    reason: 'A store never runs twice on its data, despite "order: start-first", or a rename with --confirm-volumes.',
+    matches: (found) =>
+      (isChange(found, 'method', overlap, anyReplacement) &&
+        startsFirst(found) &&
+        mayBeStore(found) &&
+        warns(found, `${found.service} stops before its new version starts`)) ||
+      (isNewRefusal(found, /^db2 .* while db still does/) && isConfirmed(found)),
+  },
+  {
+    since: 'checkout',
+    reason: 'Without strict mode, a running image that the project has built is built again despite its pull_policy.',
+    matches: (found) =>
+      isChange(found, 'acquisition', 'none', 'build') &&
+      !found.scenario.options.isStrict &&
+      found.scenario.options.builds !== false &&
+      statesPolicy(found) &&
+      runsOwnBuild(found) &&
+      !isDatabase(found),
+  },
+  {
+    since: 'checkout',
+    reason: 'Without strict mode, a pre_start hook that could not reach another host only warns.',
+    matches: (found) =>
+      isLiftedRefusal(found, /^The pre_start hook /) && !found.scenario.options.isStrict && warns(found, 'pre_start'),
+  },
+  {
+    since: 'checkout',
+    reason: 'With the new script, a plan is refused if a relative path would hide files that only a host has.',
+    matches: (found) => found.results[1].script.steps.has('list_contents') && preventsLoss(found),
+  },
+  {
+    since: 'checkout',
+    reason: 'In strict mode, remove and rollout refuse a file whose hosts are all outside the cluster.',
+    matches: ({ after, scenario: { change, options } }) =>
+      after.startsWith('The file may be meant for another cluster') &&
+      change === 'hosts of another cluster' &&
+      options.isStrict === true &&
+      options.hosts === undefined,
+  },
+];
+
+/** Returns the rows of the releases after `earlier`, up to and including `later`. */
+export function rowsBetween(earlier: Version, later: Version): readonly Row[] {
+  const versions: readonly Version[] = [...releasedVersions, 'checkout'];
+  const included = versions.slice(versions.indexOf(earlier) + 1, versions.indexOf(later) + 1);
+  return rows.filter(({ since }) => included.includes(since));
+}
