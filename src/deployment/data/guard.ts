@@ -5,13 +5,17 @@ import { changesOf } from './changes.ts';
 import { splitsOf, surplusInstance } from './instances.ts';
 import { arrivalAdvice, type Loss, lossOf } from './losses.ts';
 import { isMountedBy, otherPlaceOf, stateOf } from './places.ts';
+import { dependsOnFiles } from './survey.ts';
 
 const formatLoss = ({ text, remedy }: Loss): string => `${text} ${remedy}`;
 
 export function guardData(situation: Situation, placement: Placement, all: readonly Placement[]): void {
   const { request, refusals, warnings } = situation;
   const isConfirmed = request.confirmedVolumes.includes(placement.service.name);
-  const losses = changesOf(situation, placement).flatMap((change) => lossOf(situation, change) ?? []);
+  const changes = changesOf(situation, placement);
+  // A refusal must name all that a confirmation would allow, so it waits for the lists of files.
+  if (situation.phase === 'preparation' && situation.workstation.listsContents && changes.some(dependsOnFiles)) return;
+  const losses = changes.flatMap((change) => lossOf(situation, change) ?? []);
   const refused = losses.filter(({ isRefused }) => isRefused);
   const surplus = surplusInstance(situation, placement);
   const splits = splitsOf(situation, placement, all);
@@ -27,7 +31,11 @@ export function guardData(situation: Situation, placement: Placement, all: reado
       ...(isConfirmed && findings.length > 0 ? [] : splits.map(({ text }) => text)),
     );
   } else if (surplus !== undefined) refuse([surplus], []);
-  else if (refused.length > 0) refuse(refused.map(formatLoss), refused);
+  else if (refused.length > 0)
+    refuse(
+      losses.map(formatLoss),
+      losses.filter(({ isRefused, arrival }) => isRefused || arrival === 'empty'),
+    );
   else {
     // A copy is no remedy for two instances that keep running.
     const isMove = placement.targets.length === 1 && placement.sites.every(({ containers }) => containers.length === 0);

@@ -151,3 +151,23 @@ test.each<[string, Sample, object, string]>([
     warning: expect.stringContaining(text),
   });
 });
+
+test('a refused move also names the read-only data that a confirmation would leave behind', () => {
+  const volumes = [...database.volumes, ...mounting('./data:/file:ro').volumes];
+  const sections = {
+    ...filled,
+    'volume-sizes b': 'shop_data 4MB',
+    'contents a 1:1 x': `${data}/data\n./film`,
+    'contents b': `${data}/data`,
+  };
+  const found = {
+    services: { db: { volumes, ...on('b') } },
+    running: running({ ...db, files: [`${data}/data`] }),
+    sections,
+  };
+  const sample = withRoles(found, { './data': 'data' }, 'absent');
+  expect(prepare(derived(sample))).toContainEqual(expect.stringMatching(/^list_contents a/));
+  const { refusal } = planDerived(sample);
+  expect(refusal).toMatch(/keeps \/data in shop_data.*keeps \/file \(.\/data\)/s);
+  expect(refusal).not.toContain('--confirm-volumes');
+});
