@@ -1,11 +1,12 @@
 // Lets an earlier release deploy the applications in fixtures/applications, and upgrades its agents. The old script and
-// the new one must then accept each file, and replace nothing.
+// the new one must then accept each file, and replace nothing. In the release tier, each command also releases a change.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ConcurrencyLimiter } from '../../../src/base/lib/index.ts';
 import { previousVersion, type ReleasedVersion, versionsSince } from '../../helpers/releases.ts';
 import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import { ChangingApplication } from './changing-application.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
 const timeout = 1_200_000;
@@ -28,13 +29,61 @@ const alteredBy: Partial<Record<ReleasedVersion, Readonly<Record<string, readonl
   '0.5.0': { 'folded-command': ['db', 'seed'] },
 };
 
-function describeUpgrade(version: ReleasedVersion, selected: readonly string[]): void {
+interface Upgraded {
+  readonly cluster: TwoHosts;
+  readonly earlier: Release;
+  readonly next: Release;
+  readonly application: ChangingApplication;
+}
+
+/** Each test changes a variable, the source and a tag at once. They affect different services. */
+function describeChanges(upgraded: () => Upgraded): void {
+  async function releaseWhileWriting(version: string, deploy: () => Promise<unknown>): Promise<void> {
+    const { application } = upgraded();
+    await application.changeTo(version);
+    const writer = await application.startWriter(`rows_of_${version}`);
+    onTestFinished(() => writer.stop());
+    await deploy();
+    await writer.waitForRows();
+
+    const { missingRows, droppedConnections } = await writer.finish();
+    expect.soft(missingRows).toEqual([]);
+    expect.soft(droppedConnections, 'the database restarts once').toHaveLength(1);
+    // A server that starts beside its predecessor reports an interruption instead.
+    expect.soft(await application.databaseLog()).toContain('database system was shut down at');
+    expect(await application.runningVersions()).toEqual({ variable: version, source: version, tag: version });
+  }
+
+  test.each(['old', 'new'])('the %s script releases it, and no row is lost', async (age) => {
+    const { cluster, earlier, next, application } = upgraded();
+    await releaseWhileWriting(age, () => cluster.run(age === 'old' ? earlier : next, `deploy ${application.file}`));
+  });
+
+  test('portolan deploy names the skipped build and releases it with --build, and no row is lost', async () => {
+    const { cluster, next, application } = upgraded();
+    const command = `${process.execPath} ${next.directory}/dist/portolan.js deploy ${application.file}`;
+    const { source } = await application.runningVersions();
+    await releaseWhileWriting('strict', async () => {
+      const output = await cluster.workstation.type(`${command} 2>&1`);
+      expect(output.split('\n').at(-1)).toMatch(/build of built .*--build/);
+      expect(await application.runningVersions()).toEqual({ variable: 'strict', source, tag: 'strict' });
+      await cluster.workstation.type(`${command} --build`);
+    });
+  });
+}
+
+function describeUpgrade(
+  version: ReleasedVersion,
+  selected: readonly string[],
+  { releasesChanges = false } = {},
+): void {
   const names = selected.filter((name) => refusedBy[version]?.test(name) !== true);
   const deployed = new Map<string, string[]>();
   const sample = names.includes('derived-own-files') ? 'derived-own-files' : 'inline-files';
   let beforeUpgrade: string[];
   let cluster: TwoHosts;
   let earlier: Release, next: Release;
+  let application: ChangingApplication;
 
   /** Returns the application's containers afterwards. */
   async function deploy(release: Release, name: string): Promise<string[]> {
@@ -48,6 +97,10 @@ function describeUpgrade(version: ReleasedVersion, selected: readonly string[]):
     await cluster.setUp(earlier);
     const limiter = new ConcurrencyLimiter(concurrencyMax);
     await Promise.all(names.map((name) => limiter.run(async () => deployed.set(name, await deploy(earlier, name)))));
+    if (releasesChanges) {
+      application = await ChangingApplication.create(cluster);
+      await cluster.run(earlier, `deploy ${application.file}`);
+    }
     beforeUpgrade = await deploy(next, sample);
     await cluster.upgrade(next);
   }, timeout);
@@ -68,12 +121,15 @@ function describeUpgrade(version: ReleasedVersion, selected: readonly string[]):
     expect([replaced, after.length], 'the new script').toEqual([alteredBy[version]?.[name] ?? [], before.length]);
     if (replaced.length > 0) expect(await deploy(next, name), 'the next deployment').toEqual(after);
   });
+
+  if (releasesChanges)
+    describe('with a change', () => describeChanges(() => ({ cluster, earlier, next, application })));
 }
 
 describe.skipIf(skipReason !== undefined)('after an upgrade', { timeout }, () => {
   describe(`of some applications from ${previousVersion}`, () => describeUpgrade(previousVersion, inCi));
   // The command `deploy` was introduced in 0.4.0.
   describe.each(versionsSince('0.4.0'))('of all applications from %s', { tags: 'release' }, (version) =>
-    describeUpgrade(version, applications),
+    describeUpgrade(version, applications, { releasesChanges: true }),
   );
 });
