@@ -1,0 +1,44 @@
+// Runs a few histories of simulation/deployment/markers.test.ts on real hosts, and pastes the commands that refusals print.
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { randomHistory } from '../../helpers/markers/history.ts';
+import { Replay } from '../../helpers/markers/replay.ts';
+import { isOneSeed, seedsOf } from '../../helpers/settings.ts';
+import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
+import { prepareHost, RealEnvironment } from './marker-environment.ts';
+import { skipReason, TwoHosts } from './two-hosts.ts';
+
+/** The limit for one history, in ms. It only detects a hang. */
+const timeout = 1_200_000;
+/**
+ * Each of these histories has a refusal that prints a command. Together they have takeovers, renames, removals, moves to
+ * another host, and all three moves of Docker's directory.
+ */
+const seedsWithCommands = [64, 13, 42, 3];
+const furtherSeeds = seedsOf({ quick: 0, soak: 20 });
+const seeds = isOneSeed ? furtherSeeds : [...new Set([...seedsWithCommands, ...furtherSeeds])];
+
+describe.skipIf(skipReason !== undefined)('a deployment to real hosts', { timeout, tags: 'release' }, () => {
+  let cluster: TwoHosts;
+  let release: Release;
+
+  beforeAll(async () => {
+    release = await releaseUnderTest();
+    cluster = await TwoHosts.create();
+    await cluster.setUp(release);
+    await Promise.all(cluster.hosts.map(prepareHost));
+  }, timeout);
+
+  afterAll(() => cluster?.close(), timeout);
+
+  test.each(seeds)('hides no marker and drops no edit silently (seed %i)', async (seed) => {
+    const history = randomHistory(seed);
+    const environment = new RealEnvironment(cluster, release, history.application.name);
+    onTestFinished(() => environment.close(), timeout);
+    const { violations, transcript, counts } = await Replay.run(history, environment);
+    expect(violations, transcript).toEqual([]);
+    // Another history may keep a file that is rightly refused.
+    if (!seedsWithCommands.includes(seed)) return;
+    expect(counts.succeeded, transcript).toBe(counts.deployments);
+    expect(counts.pastedCommands, transcript).toBeGreaterThan(0);
+  });
+});

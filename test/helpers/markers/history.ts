@@ -1,0 +1,150 @@
+/** Generates an application, and a series of things that its user does. A history stays valid if events are omitted. */
+import { shuffled } from '../../../src/base/interfaces/index.ts';
+import { SeededRandom } from '../sim/seeded-random.ts';
+import { type Application, hostNames, isPath, type Mount, mountRoot, type Role, type Source } from './application.ts';
+import type { Remainder } from './environment.ts';
+
+/** A change on the workstation. It refers to services and sources by their keys. */
+export type Change =
+  /** `file` is a name within a directory, and has no effect on a source that is a file. */
+  | { readonly kind: 'edit'; readonly source: string; readonly file: string }
+  | { readonly kind: 'empty' | 'commit' | 'untrack' | 'rename source' | 'toggle read-only'; readonly source: string }
+  | { readonly kind: 'state role'; readonly source: string; readonly role: Role | undefined }
+  | { readonly kind: 'add mount' | 'remove mount'; readonly mount: Mount }
+  | { readonly kind: 'update service' | 'rename service' | 'move service'; readonly service: string }
+  | { readonly kind: 'move application' };
+
+export type Event =
+  | Change
+  | { readonly kind: 'start with Compose' | 'remove' }
+  | { readonly kind: 'move Docker directory'; readonly service: string; readonly remainder: Remainder }
+  /** After a refusal, the user follows its remedies, and adds `--confirm-volumes` if there are none. */
+  | { readonly kind: 'deploy'; readonly isConfirmed: boolean };
+
+export interface History {
+  readonly application: Application;
+  readonly events: readonly Event[];
+}
+
+/** Each key is also the target within `mountRoot`, so the mounts of `public` are nested in their container too. */
+const sources: Readonly<Record<string, Source>> = {
+  db: { kind: 'directory', name: './db' },
+  conf: { kind: 'directory', name: './conf' },
+  'conf/site.ini': { kind: 'file', name: './conf/site.ini' },
+  'app.ini': { kind: 'file', name: './app.ini' },
+  public: { kind: 'directory', name: './public' },
+  'public/uploads': { kind: 'directory', name: './public/uploads' },
+  store: { kind: 'volume', name: 'store' },
+  spool: { kind: 'anonymous', name: `${mountRoot}/spool` },
+};
+const services = ['web', 'api'];
+/** Each round has a few events, and ends with a deployment. */
+const rounds = 5;
+
+class Generator {
+  readonly #random: SeededRandom;
+  readonly #mounts: Mount[];
+  /** The other histories also run on a release that refuses the key `paths`. */
+  readonly #statesRoles: boolean;
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed);
+    this.#statesRoles = seed % 2 === 0;
+    const keys = shuffled(Object.keys(sources), this.#random).slice(0, 3 + this.#random.integer(5));
+    this.#mounts = keys.flatMap((key) =>
+      (this.#chance(0.15) ? services : [this.#pick(services)]).map((service) => this.#mountOf(service, key)),
+    );
+  }
+
+  generate(name: string): History {
+    const host = this.#pick(hostNames);
+    const application = {
+      name,
+      services: Object.fromEntries(services.map((key) => [key, { name: key, host, revision: 1 }])),
+      sources,
+      mounts: [...this.#mounts],
+    };
+    const events: Event[] = Object.keys(sources).flatMap((source) => this.#initialContent(source));
+    if (this.#chance(0.6)) events.push({ kind: 'start with Compose' });
+    for (let round = 0; round < rounds; round++) {
+      const count = this.#random.integer(2) + (round === 0 ? 0 : 1);
+      for (let index = 0; index < count; index++) events.push(...this.#nextEvents());
+      events.push({ kind: 'deploy', isConfirmed: this.#chance(0.15) });
+    }
+    return { application, events };
+  }
+
+  #initialContent(source: string): Change[] {
+    if (!isPath(sources[source]!)) return [];
+    const edit = (file: string): Change => ({ kind: 'edit', source, file });
+    const empty: Change = { kind: 'empty', source };
+    const commit: Change = { kind: 'commit', source };
+    const contents = [[empty, commit], [edit('a')], [edit('a'), commit], [edit('a'), commit, edit('b')]];
+    const uses = this.#mounts.filter((each) => each.source === source);
+    if (uses.length === 0) return [];
+    // Docker would create a missing file as a directory, and cannot create a mount point within a read-only mount.
+    const mayBeAbsent = sources[source]!.kind === 'directory' && !source.includes('/');
+    const isAbsent = mayBeAbsent && uses.some(({ isReadOnly }) => !isReadOnly) && this.#chance(0.3);
+    return [...(isAbsent ? [] : this.#pick(contents)), ...(this.#chance(0.3) ? this.#roleChange(source) : [])];
+  }
+
+  #nextEvents(): readonly Event[] {
+    const mount = this.#pick(this.#mounts);
+    const { service } = mount;
+    const { source } = this.#pick(this.#mounts.filter((each) => isPath(sources[each.source]!)));
+    const edit: Change = { kind: 'edit', source, file: this.#pick(['a', 'b']) };
+    const remainder = this.#pick<Remainder>(['copy', 'copy', 'link', 'nothing']);
+    return this.#pick<() => readonly Event[]>([
+      () => [edit],
+      () => [edit, { kind: 'commit', source }],
+      () => [{ kind: this.#pick(['commit', 'untrack', 'empty'] as const), source }],
+      () => (this.#statesRoles ? this.#roleChange(source) : [edit]),
+      () => [{ kind: 'toggle read-only', source: mount.source }],
+      () => [{ kind: 'rename source', source: mount.source }],
+      () => [{ kind: this.#pick(['rename service', 'update service'] as const), service }],
+      () => [this.#chance(0.5) ? { kind: 'move service', service } : { kind: 'move application' }],
+      () => [{ kind: 'move Docker directory', service, remainder }],
+      () => [{ kind: 'remove' }],
+      () => (this.#chance(0.3) ? [{ kind: 'remove mount', mount }] : this.#newMount(service)),
+    ])();
+  }
+
+  #newMount(service: string): readonly Change[] {
+    const mount = this.#mountOf(service, this.#pick(Object.keys(sources)));
+    const isNewSource = !this.#mounts.some(({ source }) => source === mount.source);
+    this.#mounts.push(mount);
+    return [...(isNewSource ? this.#initialContent(mount.source) : []), { kind: 'add mount', mount }];
+  }
+
+  #roleChange(source: string): Change[] {
+    const role = this.#pick(['data', 'data', 'copy', 'copy', undefined] as const);
+    return this.#statesRoles ? [{ kind: 'state role', source, role }] : [];
+  }
+
+  #mountOf(service: string, source: string): Mount {
+    const isReadOnly = sources[source]!.kind !== 'anonymous' && this.#chance(0.3);
+    return { service, source, target: `${mountRoot}/${source}`, isReadOnly };
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#random.integer(items.length)]!;
+  }
+
+  #chance(probability: number): boolean {
+    return this.#random.next() < probability;
+  }
+}
+
+export const randomHistory = (seed: number): History => new Generator(seed).generate(`shop${seed}`);
+
+/** Omits events and mounts as long as the history still fails. */
+export async function shrink(history: History, fails: (candidate: History) => Promise<boolean>): Promise<History> {
+  const { application, events } = history;
+  const withoutOne = <T>(items: readonly T[]): T[][] => items.map((_, index) => items.toSpliced(index, 1)).reverse();
+  const candidates = [
+    ...withoutOne(application.mounts).map((mounts) => ({ application: { ...application, mounts }, events })),
+    ...withoutOne(events).map((fewer) => ({ application, events: fewer })),
+  ];
+  for (const candidate of candidates) if (await fails(candidate)) return shrink(candidate, fails);
+  return history;
+}

@@ -1,0 +1,163 @@
+/** Applies a history to an environment, writes new markers after each deployment, and stops at the first violation. */
+import { composeFileOf, describeApplication, mountedSourcesOf } from './application.ts';
+import type { Environment, Result } from './environment.ts';
+import type { Event, History } from './history.ts';
+import { Oracle } from './oracle.ts';
+import { remediesOf, type Remedy } from './output.ts';
+import { Project } from './project.ts';
+
+/** One refusal can conceal another, so a user follows the remedies up to this number of times for one deployment. */
+const remediesMax = 3;
+
+/** These show that a test has not passed because every deployment was refused, or every path was named. */
+export interface Counts {
+  deployments: number;
+  /** The deployments that have succeeded in the end, at the first attempt, and through remedies alone. */
+  succeeded: number;
+  succeededAtOnce: number;
+  remedied: number;
+  pastedCommands: number;
+}
+
+export class Replay {
+  readonly violations: string[] = [];
+  readonly counts: Counts = { deployments: 0, succeeded: 0, succeededAtOnce: 0, remedied: 0, pastedCommands: 0 };
+  readonly oracle: Oracle;
+  readonly #environment: Environment;
+  readonly #project: Project;
+  readonly #log: string[] = [];
+  #markerCount = 0;
+  /** Whether Compose or a move of Docker's directory has left data in places that no deployment has seen. */
+  #hasUnrecordedPaths = false;
+
+  private constructor({ application }: History, environment: Environment) {
+    this.#environment = environment;
+    this.#project = new Project(application);
+    this.oracle = new Oracle(this.#project);
+  }
+
+  static async run(history: History, environment: Environment): Promise<Replay> {
+    const replay = new Replay(history, environment);
+    for (const event of history.events) {
+      await replay.#apply(event).catch((error: unknown) => {
+        throw new Error(`The history of ${history.application.name} has stopped:\n${replay.transcript}`, {
+          cause: error,
+        });
+      });
+      if (replay.violations.length > 0) break;
+    }
+    return replay;
+  }
+
+  get transcript(): string {
+    return this.#log.join('\n');
+  }
+
+  async #apply(event: Event): Promise<void> {
+    const { kind, ...details } = event;
+    const { services } = this.#project.application;
+    this.#log.push(`# ${kind} ${Object.keys(details).length > 0 ? JSON.stringify(details) : ''}`);
+    switch (event.kind) {
+      case 'deploy':
+        return this.#deploy(event.isConfirmed);
+      case 'remove':
+        return this.#remove();
+      case 'start with Compose':
+        this.#hasUnrecordedPaths = true;
+        await this.#writeProject();
+        await this.#environment.startWithCompose(Object.values(services)[0]!.host);
+        this.oracle.reset();
+        return this.#writeMarkers();
+      case 'move Docker directory':
+        this.#hasUnrecordedPaths = true;
+        await this.#environment.moveDockerDirectory(services[event.service]!.host, event.remainder);
+        // An application that has lost its files accepts no further writes.
+        return event.remainder === 'nothing' ? undefined : this.#writeMarkers();
+      default:
+        return this.#project.apply(event);
+    }
+  }
+
+  async #deploy(isConfirmed: boolean): Promise<void> {
+    this.counts.deployments++;
+    let result = await this.#attempt(isConfirmed);
+    if (result.status === 'succeeded') this.counts.succeededAtOnce++;
+    const followed: Remedy[] = [];
+    for (let count = 0; count < remediesMax && result.status === 'refused'; count++) {
+      const remedies = await this.#followRemedies(result.output, followed);
+      if (remedies.length === 0) break;
+      followed.push(...remedies);
+      result = await this.#attempt(isConfirmed);
+      if (result.status === 'succeeded') this.counts.remedied++;
+    }
+    const endsConfirmed = isConfirmed || result.status === 'refused';
+    if (endsConfirmed && !isConfirmed) result = await this.#attempt(true);
+    if (result.status === 'failed') this.violations.push('A deployment has failed after its plan was accepted.');
+    if (result.status !== 'succeeded') return;
+
+    this.counts.succeeded++;
+    this.#hasUnrecordedPaths = false;
+    // A role does not protect its path from another change that the user confirms, such as a move.
+    const binding = followed.filter(({ commands }) => commands.length > 0 || !endsConfirmed);
+    const remedied = binding.map(({ text }) => text).join('\n');
+    this.violations.push(...this.oracle.check(await this.#environment.runningContainers(), result.output, remedied));
+    this.oracle.reset();
+    await this.#writeMarkers();
+  }
+
+  async #attempt(isConfirmed: boolean): Promise<Result> {
+    await this.#writeProject();
+    const names = Object.values(this.#project.application.services).map(({ name }) => name);
+    const result = await this.#environment.deploy(isConfirmed ? names : []);
+    this.#log.push(`$ deploy${isConfirmed ? ' --confirm-volumes' : ''} (${result.status})`, result.output);
+    return result;
+  }
+
+  /** Returns the remedies that were new. A path gets only the first role that is offered for it. */
+  async #followRemedies(refusal: string, earlier: readonly Remedy[]): Promise<readonly Remedy[]> {
+    const followed: Remedy[] = [];
+    for (const remedy of remediesOf(refusal)) {
+      const sources = mountedSourcesOf(this.#project.application).filter(
+        ({ name }) => remedy.roles.has(name) && !followed.some(({ roles }) => roles.has(name)),
+      );
+      for (const source of sources) source.role = remedy.roles.get(source.name);
+      // The command for data that has arrived is only needed if that data is outdated.
+      const subjectOf = ({ text }: Remedy): string => text.split('. ')[0]!;
+      const isRepeated = earlier.some((each) => each.commands.length > 0 && subjectOf(each) === subjectOf(remedy));
+      const commands = isRepeated || this.#environment.paste === undefined ? [] : remedy.commands;
+      for (const command of commands) {
+        this.#log.push(`$ ${command}`);
+        await this.#environment.paste!(command);
+        this.counts.pastedCommands++;
+      }
+      if (sources.length + commands.length > 0) followed.push(remedy);
+    }
+    return followed;
+  }
+
+  async #remove(): Promise<void> {
+    await this.#writeProject();
+    const { status, output } = await this.#environment.remove();
+    this.#log.push(output);
+    if (status !== 'succeeded') this.violations.push('The application could not be removed.');
+    this.oracle.recordRemoval(output, this.#hasUnrecordedPaths);
+  }
+
+  async #writeProject(): Promise<void> {
+    const { application, files } = this.#project;
+    this.#log.push(describeApplication(application));
+    await this.#environment.writeProject(composeFileOf(application), files);
+  }
+
+  /** A host can also fill a read-only mount, as with certificates. Nobody writes to the read-only copies of a deployment. */
+  async #writeMarkers(): Promise<void> {
+    for (const { host, mounts, files } of await this.#environment.runningContainers()) {
+      for (const { target, hostPath, isWritable } of mounts) {
+        if (!isWritable && hostPath.includes('/portolan-files/')) continue;
+        const marker = `marker-${++this.#markerCount}`;
+        await this.#environment.appendLine(host, files.has(target) ? hostPath : `${hostPath}/${marker}`, marker);
+      }
+    }
+    this.oracle.record(await this.#environment.runningContainers());
+  }
+}
