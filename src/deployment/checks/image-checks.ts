@@ -59,7 +59,8 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
     const newest = chosen?.host.obtainedImages.get(service.image);
     return kept.length > 0 && newest !== undefined && newest.id !== kept[0]!.id;
   });
-  const optionOf = ({ acquisition }: Choice): string => (acquisition.endsWith('build') ? '--build' : '--pull=always');
+  const optionOf = ({ acquisition, service }: Choice): string =>
+    service.definition.build !== undefined && !acquisition.endsWith('pull') ? '--build' : '--pull=always';
   for (const [option, all] of groupBy(outdatedStores, optionOf)) {
     const names = all.map(({ kept }) => kept[0]!.site.service.name);
     const remedy = option === '--build' ? ' To release it, add --build.' : '';

@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { formatFullList } from '../../views/index.ts';
 import { uploadCommand } from '../data/copy-commands.ts';
+import { isAbsentFile } from '../data/places.ts';
 import { roleLine } from '../input/block.ts';
 import { overlap, pathWithin } from '../input/data-names.ts';
 import type { ContainerMount } from '../input/hosts.ts';
@@ -9,22 +10,27 @@ import type { Mount } from '../input/project.ts';
 import { hostNames, hostsLine, type Placement, type Site, type Situation } from '../placement.ts';
 import { findingsOf } from '../severity.ts';
 
-/** Matches the names for which the user probably expects a file, whereas Docker creates a directory. */
-const fileName =
-  /\.(?:cfg|cnf|conf|crt|db|env|h?json|ini|key|php|pem|sh|sql|sqlite3?|toml|txt|xml|ya?ml)$|\/Caddyfile$/;
-
 const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
   containers.flatMap(({ mounts }) => mounts);
 
 export function checkRelativePaths(situation: Situation, placement: Placement): void {
-  const { refusals } = situation;
-  const { service, targets } = placement;
+  const { request, refusals } = situation;
+  const { service, targets, leaving } = placement;
   for (const mount of targets.length > 0 ? service.mounts : []) {
     const { relativePath, source, refusal, data } = mount;
     if (refusal !== undefined) refusals.push(refusal);
     else if (relativePath !== undefined && !mount.isCopied && (data ?? mount.unknownContent) === undefined)
       checkHostPath(situation, placement, mount);
-    if (data?.isAbsent && fileName.test(source) && targets.some(({ host }) => !host.volumes.has(source))) {
+    if (mount.isCopied && mount.isAbsent && refusal === undefined) {
+      refusals.push(
+        `${service.name} mounts ${relativePath}, which does not exist here. Create it, or correct the path. If only its host has it, state its role:\n  ${roleLine('data', relativePath!)}`,
+      );
+    }
+    // The refusal of a move has the command that copies the file.
+    const isMoved =
+      leaving.some((site) => mountsOf(site).some(({ target }) => target === mount.target)) &&
+      !request.confirmedVolumes.includes(service.name);
+    if (data && isAbsentFile(mount) && !isMoved && targets.some(({ host }) => !host.volumes.has(source))) {
       findingsOf(situation, 'guess').push(
         `${relativePath} does not exist, so it becomes a directory, although it has the name of a file. Create the file or the directory, even if it stays empty.`,
       );

@@ -21,8 +21,14 @@ interface Writer {
   readonly next: Mount;
 }
 
-const isStoreData = ({ holdsData, source, target }: Mount): boolean =>
-  holdsData && source !== '' && !auxiliaryTarget.test(target);
+/** Returns the mounts with a store's data that another container could have too. */
+function storeDataOf({ service: { mounts, image }, host }: Site): readonly Mount[] {
+  const writable = mounts.filter(({ holdsData }) => holdsData);
+  const volumes = host.images.get(image)?.volumes ?? [];
+  const isLikely = (target: string): boolean => volumes.includes(target) || !auxiliaryTarget.test(target);
+  const hasLikely = volumes.length > 0 || writable.some(({ target }) => isLikely(target));
+  return writable.filter(({ source, target }) => source !== '' && (isLikely(target) || !hasLikely));
+}
 
 function writersOf(site: Site): readonly Writer[] {
   const writable = site.service.mounts.filter(({ holdsData, source }) => holdsData && source !== '');
@@ -83,7 +89,7 @@ function mayBeRenamed({ request, project }: Situation, { container, old, next }:
 /** Whether a container is the same store under another name, and not a sidecar with which the store shares its data. */
 function isFormerStore({ project }: Situation, site: Site, { container, old, next }: Writer): boolean {
   const { service, containers } = site;
-  if (!isStoreData(next) || !overlap(old.target, next.target)) return false;
+  if (!storeDataOf(site).includes(next) || !overlap(old.target, next.target)) return false;
   if (isBackupName(`${container.service} ${container.image}`)) return false;
   const isSameProgram =
     isStoreImage(container.image) ||
@@ -98,7 +104,7 @@ function isFormerStore({ project }: Situation, site: Site, { container, old, nex
 /** Plain Compose runs these containers together too, and the planner cannot see what a one-off container does. */
 function warnOfDeclaredWriters({ project, warnings }: Situation, site: Site, all: readonly Placement[]): void {
   const { service, host } = site;
-  for (const mount of service.mounts.filter(isStoreData)) {
+  for (const mount of storeDataOf(site)) {
     const isTwin = (other: Site): boolean =>
       other.host === host &&
       other.service.name > service.name &&
@@ -125,7 +131,9 @@ function warnOfDeclaredWriters({ project, warnings }: Situation, site: Site, all
 const ownWritersOf = (site: Site): readonly Writer[] =>
   writersOf(site).filter(
     ({ container, next }) =>
-      container.project === site.service.project && container.service === site.service.name && isStoreData(next),
+      container.project === site.service.project &&
+      container.service === site.service.name &&
+      storeDataOf(site).includes(next),
   );
 
 /** Without a command, a one-off container of a store starts a second server. */

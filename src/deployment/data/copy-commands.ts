@@ -36,7 +36,7 @@ export function uploadCommand(path: string, to: Place, isFile = false): string {
 export function copyAdvice(
   from: Place,
   to: Place,
-  { isFile = false, mayBeFilled }: { isFile: boolean | undefined; mayBeFilled: boolean },
+  { isFile, mayBeFilled }: { isFile: boolean; mayBeFilled: boolean },
 ): string {
   const isNested = from.host === to.host && overlap(from.location, to.location);
   if (isNested || (isFile && posix.basename(from.location) !== posix.basename(to.location)))

@@ -8,7 +8,7 @@ import { statedRoleOf } from '../paths/relative-paths.ts';
 import { hostsLine, isActive, type Situation } from '../placement.ts';
 import { type Change, leavesOwnData } from './changes.ts';
 import { copyAdvice } from './copy-commands.ts';
-import { locationOf, type Place, stateOf } from './places.ts';
+import { isAbsentFile, locationOf, type Place, stateOf } from './places.ts';
 import { type ComparedChange, contentsOf, dependsOnFiles } from './survey.ts';
 
 export interface Loss {
@@ -51,6 +51,10 @@ function requestedLoss({ request }: Situation, change: Change): Loss | undefined
   const keep = isMove
     ? `To keep the service there, write:\n  ${hostsLine([{ ...successor, host }])}`
     : `To keep the data where it is, mount it again${old.isAnonymous ? ' as an external volume' : ''}.`;
+  if (old.isAnonymous && isRefused && !next?.source) {
+    const remedy = `To take it along, mount a named volume at that path. The next plan then has the command that copies it. ${keep}`;
+    return { text, isRefused, remedy };
+  }
   if (next === undefined || next.isCopied || next.source === '') return { text, isRefused, remedy: keep };
   const arrival = stateOf(successor.host, next);
   // Two hosts may share the storage of a driver or of an absolute path, which a copy would overwrite with itself.
@@ -80,7 +84,7 @@ export function arrivalAdvice(from: Place, host: Host, mount: Mount, startsNow: 
     unknown: `${name} may start empty on ${host.name}.`,
     filled: `${name} already has data on ${host.name}, which needs a new copy only if it is outdated.`,
   }[state];
-  const options = { isFile: mount.isFile, mayBeFilled: startsNow || state !== 'empty' };
+  const options = { isFile: mount.isFile === true || isAbsentFile(mount), mayBeFilled: startsNow || state !== 'empty' };
   return `${text} ${copyAdvice(from, { host, location: locationOf(host, mount) }, options)}`;
 }
 

@@ -3,6 +3,10 @@ import { type Host, linkedPathOf } from '../input/hosts.ts';
 import type { Mount } from '../input/project.ts';
 import { declaresSeparateVolumes, type Placement, type Site } from '../placement.ts';
 
+/** Matches the names for which the user probably expects a file, whereas Docker creates a directory. */
+const fileName =
+  /\.(?:cfg|cnf|conf|crt|db|env|h?json|ini|key|php|pem|sh|sql|sqlite3?|toml|txt|xml|ya?ml)$|\/Caddyfile$/;
+
 export interface Place {
   readonly host: Host;
   /** The name of a volume, or a whole path. */
@@ -19,6 +23,9 @@ export const isNamedVolume = ({ type, source }: Mount): boolean => type === 'vol
 /** Whether the source is still a path of the workstation. */
 export const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =>
   relativePath !== undefined && data === undefined && existing === undefined;
+
+/** Only its name shows what a path is that the workstation does not have. */
+export const isAbsentFile = ({ isAbsent, source }: Mount): boolean => isAbsent === true && fileName.test(source);
 
 export const isMountedBy = ({ containers }: Pick<Site, 'containers'>, source: string): boolean =>
   containers.some(({ mounts }) => mounts.some((each) => each.source === source));

@@ -123,7 +123,6 @@ export interface Ownership {
 interface NewData {
   /** The path on the workstation that gives it its mode and owner. */
   readonly template: string;
-  readonly isAbsent: boolean;
   readonly ownership: Ownership | undefined;
   /** Whether it starts with the files that Git tracks at that path. */
   readonly isSeeded: boolean;
@@ -157,6 +156,7 @@ export interface Mount {
   /** The parts of a directory that its copy lacks. */
   readonly omitted?: readonly string[];
   readonly isFile?: boolean;
+  readonly isAbsent?: boolean;
   /** It is set if the source names data on the host. */
   readonly data?: NewData;
   /** Whether the file lacks this mount, which puts data into its place within a copy. */

@@ -181,7 +181,14 @@ function mountsOf(situation: Situation, service: Service, roles: ReadonlyMap<Ins
 function withFacts(mount: Mount, path: InspectedPath): Mount {
   const { text, dataName, statedRole, content } = path;
   const localContent = content === 'tracked' ? content : 'untracked';
-  return { ...mount, relativePath: text, dataName, statedRole, localContent: isEmpty(path) ? undefined : localContent };
+  return {
+    ...mount,
+    relativePath: text,
+    dataName,
+    statedRole,
+    isAbsent: content === 'absent',
+    localContent: isEmpty(path) ? undefined : localContent,
+  };
 }
 
 function asData(
@@ -190,7 +197,7 @@ function asData(
   path: InspectedPath,
   roles: ReadonlyMap<InspectedPath, Role>,
 ): Mount {
-  const { dataName, source, isFile, content, ownership } = path;
+  const { dataName, source, isFile, ownership } = path;
   const paths = [...roles.keys()];
   const role = roles.get(path)!;
   if (role.kind === 'existing') {
@@ -202,6 +209,6 @@ function asData(
     path.statedRole === 'data' &&
     path.hasTrackedFiles &&
     hosts.every((host) => sourceOn(host, path, paths) === undefined);
-  const data = { template: source, isAbsent: content === 'absent', ownership, isSeeded };
+  const data = { template: source, ownership, isSeeded };
   return { ...mount, source: dataName, isCopied: false, isFile, data };
 }

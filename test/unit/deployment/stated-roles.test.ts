@@ -118,3 +118,19 @@ describe('a warning names', () => {
     expect(warning.includes('gets a newer image for app:2')).toBe(warns);
   });
 });
+
+describe('a path that only its host has', () => {
+  test('is refused as a copy, with the line that makes it data', () => {
+    expect(planDerived(withRoles({ services: readOnly }, {}, 'absent')).refusal).toContain(roleLine('data', './data'));
+  });
+
+  test('is moved as a file if it has the name of one', () => {
+    const sample = {
+      services: { db: { ...mounting('./app.sqlite:/file'), ...at('b') } },
+      running: running({ mounts: { '/file': '/opt/shop/app.sqlite' } }),
+      strict: true,
+    };
+    const { refusal } = planDerived(withRoles(sample, { './app.sqlite': 'data' }, 'absent'));
+    expect(refusal).toContain('-v /opt/shop:/data --entrypoint tar portolan -cf - -C /data ./app.sqlite |');
+  });
+});

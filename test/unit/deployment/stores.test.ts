@@ -101,3 +101,12 @@ describe('a one-off container of a store', () => {
     expect(run(undefined)).toMatchObject({ refusals: [], warnings: [expect.stringContaining('a second server')] });
   });
 });
+
+test("a store's only volume is its data, whatever its path", () => {
+  const sampleWith = (...volumes: object[]): Sample => ({
+    services: { db: { ...store, volumes: [...volume('data', '/tmp').volumes, ...volumes] } },
+    running: { a: [{ ...db, project: 'other', mounts: { '/tmp': 'shop_data' } }] },
+  });
+  expect(plan(sampleWith()).refusal).toContain('while db of the project other still does');
+  expect(plan(sampleWith(...volume('other').volumes)).refusal).toBe('');
+});
