@@ -80,7 +80,14 @@ const prefixesOfPart = {
     'engine/diagnosis.',
     'engine/private-network',
   ],
-  deploy: ['e2e/deployment/', 'e2e/npm-versions.', 'engine/deployment/', 'engine/production.', 'unit/deploy'],
+  deploy: [
+    'e2e/deployment/',
+    'e2e/npm-versions.',
+    'engine/deployment/',
+    'engine/production.',
+    'simulation/deployment/',
+    'unit/deploy',
+  ],
 } as const;
 
 export type Part = keyof typeof prefixesOfPart;
