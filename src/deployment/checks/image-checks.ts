@@ -77,6 +77,7 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
       warnings.push(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
     } else if (later !== undefined) warnOfRebuiltTag(situation, choice, later);
     if (isDefault && canBecomeStrict(situation)) warnOfUpdatedStores(situation, choice);
+    if (acquisition === 'none' && service.definition.build !== undefined) warnOfEarlierBuild(situation, choice);
   }
   return [...new Set(reservations), ...describeSkippedBuilds(choices)];
 }
@@ -108,13 +109,23 @@ function warnOfRebuiltTag({ warnings }: Situation, { service: { image }, hosts }
   }
 }
 
+/** Whether a container is replaced because its tag now stands for another image. */
+const hasMovedTag = ({ service, host, containers }: Site): boolean =>
+  containers.some(
+    ({ image, imageId }) => image === service.image && imageId !== (host.images.get(image)?.id ?? imageId),
+  );
+
+function warnOfEarlierBuild({ warnings }: Situation, { service: { image }, sites, chosen }: Choice): void {
+  for (const { service } of chosen?.image.localBuild === undefined ? [] : sites.filter(hasMovedTag)) {
+    warnings.push(
+      `${service.name} gets an earlier build of ${image}, such as that of a dry run, which may have other source than yours. To build it now, add --build`,
+    );
+  }
+}
+
 function warnOfUpdatedStores({ request, project, warnings }: Situation, { service, sites }: Choice): void {
   if (request.pull === 'always' || request.builds === true) return;
-  const isUpdated = ({ host, containers }: Site): boolean =>
-    containers.some(
-      ({ image, imageId }) => image === service.image && imageId !== (host.images.get(image)?.id ?? imageId),
-    );
-  for (const site of sites.filter((each) => isUpdated(each) && keepsItsImage(project, each))) {
+  for (const site of sites.filter((each) => hasMovedTag(each) && keepsItsImage(project, each))) {
     warnings.push(
       `${site.service.name} has data, and restarts because ${service.image} now stands for another image. With --strict, a store keeps its image until you ask for a newer one.`,
     );

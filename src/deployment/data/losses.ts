@@ -147,7 +147,7 @@ function lossByRelocation(change: ComparedChange, before: Contents, after: Conte
     return refuse(reason, roleAdvice(change));
   const to = { host: successor.host, location: locationOf(successor.host, next) };
   const copy = copyAdvice({ host, location: old.location }, to, { isFile: before.names[0] === '.', mayBeFilled: true });
-  if (after.names.length === 0) return refuse(reason, copy);
+  if (after.names.length === 0 || !isSameHost) return refuse(reason, copy);
   return refuse(
     reason,
     `If the container has been running without its data, as after "mv", remove it with "${docker} rm -f ${container.name}". Otherwise, the new place is outdated. ${copy}`,

@@ -259,6 +259,12 @@ describe.each(['never', 'missing', 'if_not_present', 'weekly'])('a service with 
     expect(lastLineOf(sampleWith(own))).toEqual([]);
   });
 
+  test('gets a warning if a build of an earlier command replaces its container', () => {
+    const warningFor = (id: string): string =>
+      plan({ ...sampleWith(own, {}, { 'images a app:2': image(id) }), strict: true }).warning;
+    expect(['1', '2'].map(warningFor)).toEqual(['', expect.stringContaining('such as that of a dry run')]);
+  });
+
   test('is also built again after a rename, and after a build by the classic builder', () => {
     const classic = image('1', { at: 5, config: { Labels: { 'com.docker.compose.image.builder': 'classic' } } });
     const sample = {
