@@ -31,7 +31,9 @@ export function correctExitCode(command: string): Correction | undefined {
   const exit = warningExit.exec(tail);
   if (exit !== null) {
     const excerpt = /\|\|\s*exit\s+$/.test(exit[1]!) ? '|| exit 2' : 'exit 2';
-    return { command: command.replaceAll(/\bexit[ \t]+1\b/g, 'exit 2'), cause: onlyWarning, excerpt };
+    const parts = command.split(/\bexit[ \t]+1\b/);
+    const advice = parts.length > 2 && { advice: 'replace every other "exit 1" in the same way' };
+    return { command: parts.join('exit 2'), cause: onlyWarning, excerpt, ...advice };
   }
   if (finalMessage.test(tail)) {
     const corrected = command.slice(0, -tail.length) + tail.replace(finalMessage, '|| exit 2');

@@ -63,7 +63,9 @@ function describeCommand({ variable: { name, source, value }, kind, shellOption 
   const abbreviated = search ? `… ${search.excerpt} … ${ending}` : `… ${ending}`;
   const shown = (mayHoldSecret(corrected) ? abbreviated : corrected).trim();
   const causes = [search?.cause, exit?.cause].filter((cause) => cause !== undefined).join(', and ');
-  const advice = search?.advice === undefined ? '' : `, and ${search.advice}`;
+  const advice = [search?.advice, shown === corrected.trim() ? undefined : exit?.advice]
+    .map((text) => (text === undefined ? '' : `, and ${text}`))
+    .join('');
   return `${source} keeps a failed service in DNS, because ${causes}; use "${name}=${shown}"${advice}`;
 }
 

@@ -129,8 +129,9 @@ export class KillPolicy {
     const { commandLine } = this.#historyOf(parent);
     const hasOnlyOwnHandlers = (parent.caughtSignals & ~sigchld) === sigint && !commandLine.includes('trap ');
     if (!isShell(commandLine) || !hasOnlyOwnHandlers) return false;
-    // Bash can be installed as /bin/sh. Unlike dash and BusyBox, it blocks SIGCHLD while it waits.
-    const isWaitingBash = (parent.blockedSignals & sigchld) !== 0;
+    // Bash can be installed as /bin/sh. Unlike dash and BusyBox, it blocks SIGCHLD while it waits. Those block all signals
+    // in their handler for SIGCHLD, in which the stop of a child can leave them.
+    const isWaitingBash = (parent.blockedSignals & (sigchld | sigquit)) === sigchld;
     if (!isWaitingBash) return true;
     // The status alone could be that of a background job, and the builtin `wait` exits without reaping it.
     return parent.children.some(

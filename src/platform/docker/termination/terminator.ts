@@ -267,5 +267,5 @@ export class Terminator {
 
 function describeSurvivor({ name, state }: ContainerProcess): string {
   if (state === 'D') return `${name} is in an uninterruptible wait`;
-  return `${name} is still running; if PostgreSQL is the container's first process, a safe kill needs "init: true"`;
+  return `${name} is still running; if PostgreSQL is the container's first process, a safe kill needs init: true`;
 }

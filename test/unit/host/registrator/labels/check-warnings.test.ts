@@ -23,6 +23,7 @@ describe('a command that cannot fail', () => {
 
   test.each([
     ['probe||exit 1;', '=… || exit 2"'],
+    ['first || exit 1; second || exit 1', 'replace every other "exit 1"'],
     ['probe || { echo down; exit 1; }', '=… exit 2"'],
     ['if probe; then exit 0; else exit 1; fi', '=… exit 2"'],
     ["bash -c 'probe || exit 1'", '=… || exit 2"'],
