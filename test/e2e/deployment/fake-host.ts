@@ -131,7 +131,9 @@ export class FakeHost {
     if (command === 'ps') return serviceRows(this.containers);
     if (command === 'deployment-lock') return this.#lock(args);
     if (command === 'deployment-plan')
-      return args.includes('-help') ? '-prepare -derive -verify -strict -no-build' : this.#plan(args, input);
+      return args.includes('-help')
+        ? '-prepare -derive -verify -strict -no-build Report format: 5.'
+        : this.#plan(args, input);
     if (command === 'wait') {
       if (named.every(({ check }) => check === 'passing')) return 'Passing';
       const reason = named[0]!.check === undefined ? 'the container is not in service' : 'the check is critical';
