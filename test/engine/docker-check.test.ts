@@ -161,7 +161,9 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     });
 
     test('if a child keeps the output open after the command exits, the exit code is used and the child is terminated', async () => {
-      const result = await real().engine.exec(plain, { argv: ['sh', '-c', 'echo done; sleep 108 & exit 1'], ...short });
+      // Docker closes the output two seconds after the exit, so the timeout must end well before that.
+      const argv = ['sh', '-c', 'echo done; sleep 108 & exit 1'];
+      const result = await real().engine.exec(plain, { argv, ...limits, timeoutMs: 1000 });
       expect(result).toMatchObject({ exitCode: 1, timedOut: false, ended: { gone: true } });
       expect(text(result)).toBe('done\n');
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);

@@ -121,12 +121,18 @@ export class DockerExec {
     await waitAtMost(clock, pollMs, outputEnd);
     for (;;) {
       const hadOutputEnded = !isReading;
+      const askedMs = clock.monotonicMs();
       const state = await this.#api.inspect(exec);
       const isComplete = hadOutputEnded && state.Running !== true;
       if (isComplete || isOverdue) return { state, isComplete };
       // Podman reports the exit code 0 for an exec that has not started.
       const hasStarted = (state.Pid ?? 0) > 0 || (hasExited(state) && state.ExitCode !== 0);
       if (hasStarted) deadlineMs ??= clock.monotonicMs() + timeoutMs;
+      // While a child of an exited command keeps the output open, Docker delays this response by up to two seconds.
+      if (hasStarted && hasExited(state) && clock.monotonicMs() - askedMs >= timeoutMs) {
+        await waitAtMost(clock, pollMs, outputEnd);
+        return { state, isComplete: false };
+      }
       // If the output ends before the command, a proxy has closed the idle connection.
       if (hadOutputEnded) await sleep(clock, pollMs);
       else await waitAtMost(clock, hasStarted ? timeoutMs : pollMs, outputEnd);

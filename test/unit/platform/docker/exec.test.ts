@@ -4,8 +4,8 @@ import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { programOutput } from '../../../../src/host/checks/output-limit.ts';
-import { EngineError } from '../../../../src/base/interfaces/index.ts';
-import type { EngineRequest, EngineTransport } from '../../../../src/platform/docker/exec-api.ts';
+import { EngineError, sleep } from '../../../../src/base/interfaces/index.ts';
+import { type EngineRequest, type EngineTransport, ExecApi } from '../../../../src/platform/docker/exec-api.ts';
 import { DockerExec } from '../../../../src/platform/docker/exec.ts';
 import { TreeKill } from '../../../../src/platform/docker/termination/tree-kill.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -125,6 +125,13 @@ describe('the timeout', () => {
     isKillable = false;
     succeedAfter(2500);
     expect(await runLong()).toMatchObject({ exitCode: 0, timedOut: false });
+  });
+
+  test('applies to a child that keeps the output open, although Docker delays the inspection', async () => {
+    succeedAfter(2000);
+    vi.spyOn(ExecApi.prototype, 'inspect').mockImplementationOnce(() => sleep(clock, 1900).then(() => succeeded));
+    expect(await runLong()).toMatchObject({ exitCode: 0, timedOut: false });
+    expect(killTimesMs).toEqual([2000]);
   });
 
   test('still applies after a proxy has closed the connection', async () => {
