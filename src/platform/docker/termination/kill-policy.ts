@@ -119,6 +119,8 @@ export class KillPolicy {
     const stopsOnInterrupt = this.#count(parent, 'interrupt') === 0 && this.#stopsOnInterrupt(parent);
     if (stopsOnInterrupt && this.#isWaiting(parent)) return 'interrupt';
     if (isFirstAttempt && this.#hasNoFurtherCommand(parent)) return 'resume';
+    // If su has seen its child stop, it stops itself after the first resumption.
+    if (wrapper.test(parent.name) && this.#count(parent, 'resume') === 1) return 'resume';
     if (!this.#orphansHarm) return stopsOnInterrupt ? 'interrupt' : this.#endAtOnce(parent);
     if (parent.children.every(({ waitStatus }) => waitStatus === statusOfExitCode1)) return 'kill';
     return this.#count(parent, 'resume') < resumptionsMax ? 'resume' : undefined;

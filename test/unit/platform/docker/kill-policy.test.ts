@@ -34,3 +34,14 @@ test.each([
   }));
   expect(policy.decide([shell])).toEqual([[action, shell]]);
 });
+
+test('su is resumed again if it has stopped itself before it has reaped its child', () => {
+  const su = processOf(2, 'su', { children: [processOf(3, 'mariadb', { state: 'Z' })] });
+  const policy = new KillPolicy(processOf(1, 'mariadbd'), () => ({
+    commandLine: 'su',
+    awaitedChildren: [],
+    diedOfInterrupt: false,
+    actions: ['resume'],
+  }));
+  expect(policy.decide([su])).toEqual([['resume', su]]);
+});
