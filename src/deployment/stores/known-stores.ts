@@ -36,9 +36,11 @@ const products = alternativesOf(`
   mssql mysql nats neo4j opensearch oracle paradedb percona pgautoupgrade pgvecto-rs pgvector postgis postgres postgresql
   prometheus qdrant questdb rabbitmq redis redpanda rethinkdb scylla seaweedfs solr spilo surrealdb timescaledb typesense
   valkey vault victoria-metrics weaviate zookeeper`);
-const editions = alternativesOf('alpine cluster community enterprise free galera ha oss repmgr server stack xe xtradb');
+const imageSuffixes = alternativesOf(
+  'alpine cluster community enterprise free galera ha oss repmgr server stack xe xtradb',
+);
 /** Matches `shop-postgres` and `mssql/server`, but not a tool such as `mongo-express` or `postgres-backup`. */
-const storeRepository = new RegExp(String.raw`(?:^|[/_-])${products}(?:[/_-]${editions}|-?\d)*$`);
+const storeRepository = new RegExp(String.raw`(?:^|[/_-])${products}(?:[/_-]${imageSuffixes}|-?\d)*$`);
 
 export const isStoreImage = (reference: string): boolean => storeRepository.test(repositoryOf(reference));
 

@@ -149,7 +149,7 @@ export class Replay {
     await this.#environment.writeProject(composeFileOf(application), files);
   }
 
-  /** A host can also fill a read-only mount, as with certificates. Nobody writes to the read-only copies of a deployment. */
+  /** A host can also fill a read-only mount, as with certificates. The test does not write to deployed copies. */
   async #writeMarkers(): Promise<void> {
     for (const { host, mounts, files } of await this.#environment.runningContainers()) {
       for (const { target, hostPath, isWritable } of mounts) {

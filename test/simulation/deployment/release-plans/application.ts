@@ -120,10 +120,10 @@ function generateFiles(random: FuzzRandom, workstation: Workstation): void {
 }
 
 /** Gives every tag in the registry a new image. */
-export function publishImages(world: World, edition: string): void {
+export function publishImages(world: World, version: string): void {
   for (const [repository, settings] of Object.entries(repositories)) {
     for (const reference of tags.map((tag) => `${repository}:${tag}`))
-      world.registry.tag(reference, createImage(`the ${edition} ${reference}`, settings, world.tick()));
+      world.registry.tag(reference, createImage(`the ${version} ${reference}`, settings, world.tick()));
   }
 }
 

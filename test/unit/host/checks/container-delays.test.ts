@@ -69,7 +69,7 @@ test.each([500, 1500])('a run that fails because of a pause of %i ms is repeated
 test.each([
   [true, ['passing', 'critical']],
   [false, ['critical', 'critical']],
-])('if isFromLabels is %s, a pause that nobody reports gives %j', async (isFromLabels, expected) => {
+])('if isFromLabels is %s, a pause that the registrator does not report gives %j', async (isFromLabels, expected) => {
   const { clock, exec, statuses } = await setUp(isFromLabels);
   exec.mockRejectedValue(new EngineError('create exec failed', 409, { cause: new Error('Container c1 is paused') }));
   await clock.advance(2 * intervalMs);

@@ -6,7 +6,7 @@ test.each([
   '(probe || exit 3) || exit 2',
   'probe & probe & wait',
   'until probe; do sleep 0.5; done',
-  '#!/bin/bash\nset -euo pipefail\nif ! probe\nthen\n  exit 2\nfi\necho "all is well"\n',
+  '#!/bin/bash\nset -euo pipefail\nif ! probe\nthen\n  exit 2\nfi\necho "the service is healthy"\n',
 ])('%j may continue', (script) => {
   expect(hasOnlyOneCommand(script)).toBe(true);
 });
