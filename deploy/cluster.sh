@@ -180,12 +180,11 @@ container_directory() {
 
 # Runs a shell script in the directory of a host's agent, once any replacement of that agent has ended. Another user may
 # have installed the agent, so its container knows the directory. Usage: in_agent_directory HOST SCRIPT
-# shellcheck disable=SC2029
 in_agent_directory() {
   local path
   path=$(container_directory "$1" </dev/null) || die "cannot run 'docker' on $1 over SSH"
   [ "$path" != none ] || die "Compose did not start the container portolan on $1. Remove that container first."
-  ssh "$1" "$(remote_command "set -e; umask 077; directory=\$1
+  run_over_ssh "$1" "set -e; umask 077; directory=\$1
     if ! { mkdir -p \"\$directory\" && cd \"\$directory\" && [ -w . ]; } 2>/dev/null; then
       echo \"$program: the agent on $1 is installed in \$directory. Log in as the owner of that directory.\" >&2
       exit 1
@@ -194,7 +193,7 @@ in_agent_directory() {
       exit 1
     fi
     flock . true
-    $2" "${path:-agent}")"
+    $2" "${path:-agent}"
 }
 
 # Fails unless this user can manage the agent of a host.

@@ -29,14 +29,35 @@ remote_command() {
   printf "exec sh -c '%s' '%s'" 'eval "$(printf %b "$0")"' "$text"
 }
 
-# Usage: shell_on HOST SCRIPT [ARGUMENT...]
-shell_on() { ssh -n "$1" "$(remote_command "PATH=\$PATH:/usr/sbin:/sbin; $2" "${@:3}")"; }
+# A script writes this line to standard error when it starts. Any earlier text is from SSH or from the login shell.
+start_marker=portolan-script-started
 
-# The callers read the script's errors, so ssh must not add its own remarks, such as that it has needed a second login.
-# Usage: quiet_shell_on HOST SCRIPT [ARGUMENT...]
+# Copies the text after the marker. Without a marker, it copies everything, which explains why the script did not start.
+without_login_messages() {
+  local line messages=''
+  while LC_ALL=C IFS= read -r line; do
+    [[ $line != *"$start_marker" ]] || exec cat
+    messages+=$line$'\n'
+  done
+  printf %s "$messages$line"
+}
+
+# Runs a POSIX script. Standard error has only the script's own errors, so callers may parse it.
+# Usage: run_over_ssh HOST SCRIPT [ARGUMENT...]
+run_over_ssh() {
+  {
+    ssh -T -o LogLevel=ERROR "$1" "$(remote_command "echo $start_marker >&2; $2" "${@:3}")" 2>&1 >&7 7>&- |
+      without_login_messages >&2 7>&-
+  } 7>&1
+}
+
+# Usage: shell_on HOST SCRIPT [ARGUMENT...]
+shell_on() { run_over_ssh "$1" "PATH=\$PATH:/usr/sbin:/sbin; $2" "${@:3}" </dev/null; }
+
+# SSH prints nothing when a shared connection is lost, so this reports it. Usage: quiet_shell_on HOST SCRIPT [ARGUMENT...]
 quiet_shell_on() {
   local status=0
-  ssh -qT "$1" "$(remote_command "${@:2}")" || status=$?
+  run_over_ssh "$@" || status=$?
   [ "$status" != 255 ] || echo "The command on $1 was interrupted, such as by a lost connection or a closed pipe, or has exited with code 255." >&2
   return "$status"
 }
