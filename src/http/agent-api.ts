@@ -118,12 +118,19 @@ export interface RegistratorApi {
   readonly hostAddress: () => HostAddress;
   /** One registrator per engine. Empty if this agent does not register containers. */
   readonly engines: readonly Registrator[];
+  /** The list of each engine, in the same order. */
+  readonly lists?: readonly SharedContainerList[];
   readonly exits?: Indexed & { readonly current: readonly ContainerExit[] };
   readonly deployed?: Indexed & {
     update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]>;
   };
   /** Undefined unless `registrator.expose_logs` is set. */
   readonly logs?: ContainerLogsApi | undefined;
+}
+
+/** A request renews the list that the agent's other readers use, so that none of them goes back to an older one. */
+export interface SharedContainerList {
+  renew(): Promise<readonly ContainerExplanation[]>;
 }
 
 export interface ContainerLogsApi {

@@ -16,7 +16,7 @@ import type { LocalComponents } from './local.ts';
 export function assembleAgentApi(
   context: AgentContext,
   { nodeMeta, tokens, role, membership }: ClusterComponents,
-  { timeline, exits, deployed, state, events, listeners, probes, registry, registrators }: LocalComponents,
+  { timeline, lists, exits, deployed, state, events, listeners, probes, registry, registrators }: LocalComponents,
   members: Pick<AgentApi, 'reload' | 'leave' | 'virtualAddresses'>,
 ): AgentApi {
   const { config, settings, clock, nodeId, addresses } = context;
@@ -45,6 +45,7 @@ export function assembleAgentApi(
       settings: config.registrator,
       hostAddress: () => addresses.hostAddress.current,
       engines: registrators,
+      lists,
       exits,
       deployed,
       logs: config.registrator.exposeLogs ? new ContainerLogReader(clock, registrators, context.engines) : undefined,

@@ -5,6 +5,7 @@ import { Endings } from '../deployed/endings.ts';
 import { ProcessLimits } from '../deployed/process-limits.ts';
 import { ReleaseLocks } from '../deployed/release-locks.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
+import type { ContainerList } from '../host-report/container-list.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
@@ -12,14 +13,16 @@ import type { AgentContext } from './context.ts';
 export function assembleDeployedContainers(
   { config, clock, engines, files, logger, metrics }: AgentContext,
   { role, tokens }: ClusterComponents,
-  local: { readonly registrators: readonly Registrator[]; readonly exits: ContainerExits; readonly state: LocalState },
+  local: {
+    readonly registrators: readonly Registrator[];
+    readonly lists: readonly ContainerList[];
+    readonly exits: ContainerExits;
+    readonly state: LocalState;
+  },
 ): DeployedContainers {
-  const { registrators, exits, state } = local;
+  const { registrators, lists, exits, state } = local;
   return new DeployedContainers({
-    list: async () => {
-      const engines = await Promise.all(registrators.map((registrator) => registrator.explain()));
-      return engines.flatMap(({ containers }) => containers);
-    },
+    list: async () => (await Promise.all(lists.map((list) => list.poll()))).flat(),
     tracked: () => registrators.flatMap((registrator) => registrator.trackedContainers()),
     checksOf: (serviceId) => [...state.checkIdsOf(serviceId)].flatMap((id) => state.checks.get(id)?.check ?? []),
     exits,

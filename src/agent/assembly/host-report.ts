@@ -5,7 +5,7 @@ import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
-import { ContainerList } from '../host-report/container-list.ts';
+import type { ContainerList } from '../host-report/container-list.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
 import type { Timeline } from '../local/timeline.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -19,14 +19,14 @@ export function assembleHostReporter(
   { role, tokens, membership }: ClusterComponents,
   local: {
     readonly registrators: readonly Registrator[];
+    readonly lists: readonly ContainerList[];
     readonly timeline: Timeline;
     readonly exits: ContainerExits;
     readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   },
 ): HostReporter {
-  const { registrators, timeline, exits, deployed, node } = local;
-  const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
+  const { registrators, lists, timeline, exits, deployed, node } = local;
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';

@@ -21,6 +21,7 @@ import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { ContainerExits } from '../host-report/container-exits.ts';
+import { ContainerList } from '../host-report/container-list.ts';
 import type { HostReporter } from '../host-report/host-reporter.ts';
 import { createAliasSource } from '../local/alias-source.ts';
 import { AntiEntropy } from '../local/anti-entropy.ts';
@@ -42,6 +43,8 @@ import { assembleRestoredContainers } from './restored-containers.ts';
 export interface LocalComponents {
   readonly timeline: Timeline;
   readonly exits: ContainerExits;
+  /** The containers of each registrator's engine, in the same order. */
+  readonly lists: readonly ContainerList[];
   readonly deployed: DeployedContainers;
   readonly hostReporter: HostReporter;
   readonly state: LocalState;
@@ -186,11 +189,13 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   let clusterPortTable: ClusterPortTable;
   const hostPorts = { clusterPorts, host: context.host, table: () => clusterPortTable };
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
-  const deployed = assembleDeployedContainers(context, cluster, { registrators, exits, state });
-  const hostReporter = assembleHostReporter(context, cluster, { registrators, timeline, exits, deployed, node });
+  const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
+  const deployed = assembleDeployedContainers(context, cluster, { registrators, lists, exits, state });
+  const hostReporter = assembleHostReporter(context, cluster, { registrators, lists, timeline, exits, deployed, node });
   return {
     timeline,
     exits,
+    lists,
     deployed,
     hostReporter,
     state,

@@ -4,14 +4,18 @@
  * It is computed here only for containers that the reconciler has not processed.
  */
 import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../../base/interfaces/index.ts';
-import { baseNameOf, runSliced } from '../../base/lib/index.ts';
+import { baseNameOf, runSliced, runSync } from '../../base/lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import { mayHaveStartError, startErrorOf } from './engine/start-error.ts';
+import { isListedAsStopped, listedExitCode, type StoppedContainerCache } from './engine/stopped-container-cache.ts';
+import { readVariablesSliced } from './labels/parse.ts';
 import { requestedNames } from './labels/requested-names.ts';
 import { isLoopbackHost } from './mapping/addresses/unusable-ips.ts';
+import { isIgnored, oneOffSkipReason } from './mapping/container-filter.ts';
+import { ContainerNotes } from './mapping/container-notes.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from './mapping/map-container.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
@@ -76,6 +80,7 @@ export interface ReconciledExplanations {
 
 interface ExplainContext {
   readonly inspector: EngineInspector;
+  readonly stopped: StoppedContainerCache<ContainerExplanation | undefined>;
   readonly settings: Settings;
   readonly clock: Clock;
 }
@@ -89,7 +94,7 @@ export async function explain(
   reconciled: ReconciledExplanations,
   containerRef: string | undefined,
 ): Promise<Explanation> {
-  const { inspector } = context;
+  const { inspector, stopped } = context;
   const containers: ContainerExplanation[] = [];
   if (containerRef === undefined) {
     const listed = await inspector.list({ all: true });
@@ -97,11 +102,12 @@ export async function explain(
       ...listed.filter(mayHaveStartError).slice(0, startErrorsMax),
       ...listed.filter(({ Labels }) => isDeployed(Labels ?? {})),
     ]);
+    stopped.retain(needsInspect);
     for (const summary of listed) {
       const explained =
         reconciled.get(summary.Id) ??
         (needsInspect.has(summary) ? undefined : explainStopped(summary)) ??
-        (await inspectAndExplain(context, summary.Id));
+        (await stopped.get(summary, () => inspectAndExplain(context, summary.Id)));
       // The container may have been removed since it was listed.
       if (explained !== undefined) containers.push(explained);
     }
@@ -134,9 +140,9 @@ async function inspectAndExplain(
 ): Promise<ContainerExplanation | undefined> {
   const inspect = await inspector.inspect(id);
   if (inspect === undefined) return undefined;
-  if (!isRunning(inspect)) return explainMapping(inspect, undefined, emptyMapping);
+  if (!isRunning(inspect)) return explainMapping(inspect, undefined, emptyMapping, settings);
   const mapping = await runSliced(clock, mapContainerSliced(await inspector.factsOf(inspect, undefined), settings));
-  return explainMapping(inspect, mapping, mapping);
+  return explainMapping(inspect, mapping, mapping, settings);
 }
 
 /** @param mapping Undefined if the container has no services because it is stopped or stopping. */
@@ -144,6 +150,7 @@ export function explainMapping(
   inspect: ContainerInspect,
   mapping: Mapping | undefined,
   { notes, warnings }: Pick<Mapping, 'notes' | 'warnings'>,
+  { labelNamespace }: Pick<Settings, 'labelNamespace'>,
 ): ContainerExplanation {
   const { State: state } = inspect;
   const name = containerName(inspect);
@@ -170,7 +177,7 @@ export function explainMapping(
     skipped: mapping?.skipped ?? [
       startError === undefined
         ? notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))
-        : notStarted(inspect, startError, requested),
+        : notStarted(inspect, startError, requested, labelNamespace),
     ],
     notes,
     ...(warnings.length === 0 ? {} : { warnings }),
@@ -191,10 +198,9 @@ export function explainRegistered(service: RegisteredService): ServiceExplanatio
 
 /** Explains a stopped container from its list entry without inspecting it, because an engine may have thousands. */
 function explainStopped(summary: ContainerSummary): ContainerExplanation | undefined {
-  const { Id: id, State: state = '', Status: status = '' } = summary;
-  if (!['created', 'exited', 'dead'].includes(state)) return undefined;
+  const { Id: id, State: state = '' } = summary;
+  if (!isListedAsStopped(summary)) return undefined;
   const name = summary.Names?.[0]?.replace(/^\//, '') ?? shortId(id);
-  const exitCode = /^\w+ \((\d+)\)/.exec(status)?.[1];
   return {
     id: shortId(id),
     name,
@@ -204,7 +210,7 @@ function explainStopped(summary: ContainerSummary): ContainerExplanation | undef
     ...composeOf(summary.Labels ?? {}),
     ...ecsOf(summary.Labels ?? {}),
     services: [],
-    skipped: [notRunning(name, state, exitCode === undefined ? undefined : Number(exitCode), summary.Labels ?? {})],
+    skipped: [notRunning(name, state, listedExitCode(summary), summary.Labels ?? {})],
     notes: [],
     ...missingNames(requestedNames(summary.Labels ?? {}), undefined),
   };
@@ -230,11 +236,17 @@ function ecsOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanat
 }
 
 /** A failed start is a problem only for a container that is meant to be a service, and not after a mistyped `docker run`. */
-function notStarted(inspect: ContainerInspect, startError: string, requested: readonly string[]): Skipped {
+function notStarted(
+  inspect: ContainerInspect,
+  startError: string,
+  requested: readonly string[],
+  labelNamespace: string,
+): Skipped {
   const labels = labelsOf(inspect);
   const bindings = Object.values(inspect.HostConfig?.PortBindings ?? {}).flatMap((each) => each ?? []);
   const hasPort = 'SERVICE_CLUSTER_PORTS' in labels || bindings.some(({ HostIp = '' }) => !isLoopbackHost(HostIp));
-  const isExcluded = labels['com.docker.compose.oneoff']?.toLowerCase() === 'true' || Boolean(labels['SERVICE_IGNORE']);
+  const general = runSync(readVariablesSliced(inspect, labelNamespace, new ContainerNotes())).for(undefined);
+  const isExcluded = isIgnored(general) || oneOffSkipReason(inspect, general) !== undefined;
   const isService = !isExcluded && (requested.length > 0 || (hasPort && composeLabels.service in labels));
   return {
     port: '',

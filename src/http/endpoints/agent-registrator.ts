@@ -13,7 +13,7 @@ import type {
   Registrator,
   RegistratorStatus,
 } from '../../host/registrator/index.ts';
-import type { RegistratorApi } from '../agent-api.ts';
+import type { RegistratorApi, SharedContainerList } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { waitForLocalIndex } from './local-blocking-queries.ts';
@@ -52,7 +52,7 @@ export function agentRegistratorEndpoints(api: EndpointContext): readonly Endpoi
 async function readRegistrator(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { registrator } = api.agent;
   if (registrator === undefined) throw new HttpError(404, 'This agent cannot register containers');
-  const { engines, exits, deployed } = registrator;
+  const { engines, lists, exits, deployed } = registrator;
   const settings = { ...registrator.settings, dockerHosts: registrator.settings.dockerHosts.map(redactUrl) };
   // Read the index first, so that the next response reports any change made while the containers are inspected.
   const index = await waitForLocalIndex(
@@ -63,7 +63,7 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   const name = request.name;
   const countsConnections = request.query.has('connections');
   const views = await Promise.all(
-    engines.map((engine) => viewOf(engine, name === '' ? undefined : name, countsConnections)),
+    engines.map((engine, at) => viewOf(engine, lists?.[at], name === '' ? undefined : name, countsConnections)),
   );
   const found = views.filter((view) => view !== undefined);
   if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
@@ -83,11 +83,13 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
 /** Returns undefined if this engine has no such container. */
 async function viewOf(
   engine: Registrator,
+  list: SharedContainerList | undefined,
   container: string | undefined,
   countsConnections: boolean,
 ): Promise<EngineView | undefined> {
   try {
-    const { containers } = await engine.explain(container);
+    const containers =
+      list && container === undefined ? await list.renew() : (await engine.explain(container)).containers;
     if (container === undefined || !countsConnections) return { status: engine.status(), containers };
     return { status: engine.status(), containers, connections: await engine.countConnections(container) };
   } catch (error) {

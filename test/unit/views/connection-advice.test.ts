@@ -14,8 +14,12 @@ function rowsOf(spec: ContainerSpec) {
     { clusterPorts: new Map([['5432/tcp', { port: 56_001 }]]) },
   );
   const services = mapping.services.map(({ id, definition }) => ({ ID: id, Meta: definition.meta }) as NodeService);
-  return hostView({ containers: [explainMapping(inspectOf(spec), mapping, mapping)], services, checks: [], events: [] })
-    .rows;
+  return hostView({
+    containers: [explainMapping(inspectOf(spec), mapping, mapping, { labelNamespace: 'portolan' })],
+    services,
+    checks: [],
+    events: [],
+  }).rows;
 }
 
 test.each<[string, ContainerSpec, (string | undefined)[]]>([

@@ -103,7 +103,7 @@ export class ContainerReconciler {
     }
     const { kind, observation, outcome } = step;
     const hasIdConflict = await this.#writeServices(record, step, engineSettings);
-    this.#storeExplanation(record, kind, outcome.mapping);
+    this.#storeExplanation(record, kind, outcome.mapping, step.settings);
     return { kind, inspectedMs: observation.nowMs, ...planNextStep(observation, { ...outcome, hasIdConflict }) };
   }
 
@@ -304,17 +304,24 @@ export class ContainerReconciler {
    * Stores the explanation of the container's services for later `explain` calls. It calls the `changed` callback if
    * the explanation has changed or the container no longer exists.
    */
-  #storeExplanation(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
+  #storeExplanation(
+    record: ContainerRecord,
+    kind: Verdict['kind'],
+    mapping: Mapping | undefined,
+    settings: Settings,
+  ): void {
     const { explanation: before, problems } = record;
     // A removed container is described by its last known facts.
     const inspect = record.inspect ?? (kind === 'kept' ? record.facts?.inspect : undefined);
-    const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems);
+    const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems, settings);
     if (after === undefined) record.explanation = undefined;
     else if (kind === 'kept') {
       const registered = this.#services.registeredOf(record).map(explainRegistered);
       const services = mapping === undefined ? (before?.services ?? registered) : after.services;
       const isUnexplained = services.length === 0 && record.facts === undefined && inspect?.State?.Restarting === true;
-      const skipped = isUnexplained ? explainMapping(inspect, undefined, problems).skipped : (mapping?.skipped ?? []);
+      const skipped = isUnexplained
+        ? explainMapping(inspect, undefined, problems, settings).skipped
+        : (mapping?.skipped ?? []);
       const state = record.inspect === undefined ? 'removed' : after.state;
       record.explanation = { ...after, state, startedAt: '', services, skipped };
     } else record.explanation = after;

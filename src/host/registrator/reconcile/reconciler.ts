@@ -24,6 +24,7 @@ import type { EngineIdentity } from '../engine/identity.ts';
 import { EngineInspector } from '../engine/inspector.ts';
 import { readListeningSockets } from '../engine/listening-sockets.ts';
 import { countOpenConnections, type OpenConnections } from '../engine/open-connections.ts';
+import { StoppedContainerCache } from '../engine/stopped-container-cache.ts';
 import { type ContainerExplanation, explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '../registrator.ts';
@@ -82,6 +83,7 @@ class Reconciler implements Registrator {
   readonly #step: ContainerReconciler;
   readonly #limiter = new ConcurrencyLimiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
+  readonly #stopped = new StoppedContainerCache<ContainerExplanation | undefined>();
   readonly #networkOwners = new NetworkOwners();
   /** The containers to inspect as soon as the engine and the backend are both reachable again. */
   readonly #pending = new Set<string>();
@@ -167,6 +169,7 @@ class Reconciler implements Registrator {
         opened: () => {
           this.#engineConnection.up();
           this.#isNewConnection = true;
+          this.#stopped.clear();
           this.#deps.onEngineUp?.();
           this.#runFull();
         },
@@ -220,8 +223,9 @@ class Reconciler implements Registrator {
     // The stored explanations are not used while either connection is down, because they may be stale.
     const records =
       this.#engineConnection.isUp && this.#backendConnection.isUp ? this.#records : new Map<string, never>();
+    if (!this.#engineConnection.isUp) this.#stopped.clear();
     return explain(
-      { inspector: this.#inspector, settings, clock: this.#deps.clock },
+      { inspector: this.#inspector, stopped: this.#stopped, settings, clock: this.#deps.clock },
       {
         get: (id) => records.get(id)?.explanation,
         all: () => [...records.values()].flatMap(({ id, explanation }) => (explanation ? [[id, explanation]] : [])),
@@ -325,6 +329,7 @@ class Reconciler implements Registrator {
 
   #onEvent(event: EngineEvent): void {
     const { ID, Attributes: attributes } = event.Actor;
+    this.#stopped.invalidate(event.Type === 'network' ? (attributes['container'] ?? '') : ID);
     this.#deps.onEngineEvent?.(event);
     if (event.Type === 'network') {
       const container = attributes['container'];

@@ -41,8 +41,9 @@ export class DeployedHost extends Host {
     };
     const gauge: Metrics['gauge'] = (name, value, labels = []) =>
       void this.gauges.set([name.at(-1), ...labels.map((label) => label.value)].join(' '), value);
+    const list = new ContainerList(registrator, clock);
     const deployed = new DeployedContainers({
-      list: async () => (await registrator.explain()).containers,
+      list: () => list.poll(),
       tracked: () => registrator.trackedContainers(),
       checksOf: () => this.checks as HealthCheck[],
       exits,
@@ -54,7 +55,7 @@ export class DeployedHost extends Host {
       metrics: { ...silentMetrics, gauge },
     });
     deployed.start();
-    this.#agent = { registrator, exits, deployed, list: new ContainerList(registrator, clock) };
+    this.#agent = { registrator, exits, deployed, list };
     await this.settle();
     return this;
   }
