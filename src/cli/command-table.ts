@@ -85,7 +85,9 @@ import { virtualAddressesRemove } from './commands/virtual-addresses-remove.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import type { CompletionNode } from './completion.ts';
+import { equivalentAdvice } from './equivalent-commands.ts';
 import { suggestion } from './typo-suggestion.ts';
+import { withOptionsAfterCommand } from './workstation/argument-order.ts';
 import { wrap } from './text-formatting.ts';
 
 /** The commands that only deploy/cluster.sh runs. No list of commands shows them. */
@@ -289,7 +291,8 @@ export type CommandLookup =
 const nameWordsMax = 3;
 
 /** Finds the command or group that a command line refers to. */
-export function findCommand(argv: readonly string[]): CommandLookup {
+export function findCommand(commandLine: readonly string[]): CommandLookup {
+  const argv = withOptionsAfterCommand(commandLine);
   for (let words = Math.min(nameWordsMax, argv.length); words > 0; words--) {
     const name = argv.slice(0, words).join(' ');
     const command = [...commands, ...internalCommands].find((one) => one.name === name);
@@ -299,26 +302,11 @@ export function findCommand(argv: readonly string[]): CommandLookup {
   return { kind: 'unknown', hint: hintFor('', argv[0]) };
 }
 
-/** Commands that users of Docker and other tools commonly try, and the commands that do the same here. */
-const equivalents: ReadonlyMap<string, string> = new Map([
-  ['services list', 'catalog services'],
-  ['services ls', 'catalog services'],
-  ['nodes', 'catalog nodes'],
-  ['kv list', 'kv get -keys'],
-  ['kv ls', 'kv get -keys'],
-  ['kv set', 'kv put'],
-  ['app up', 'deploy'],
-  ['app down', 'app remove'],
-  ['app restart', 'app rollout --force-recreate FILE SERVICE'],
-  ['logs', 'monitor'],
-  ['explain', 'registrator explain'],
-]);
-
 /** Returns a "Did you mean" hint for the unknown word after `group`, or "" if no subcommand is similar. */
 function hintFor(group: string, word: string | undefined): string {
   if (word === undefined || word.startsWith('-')) return '';
-  const equivalent = equivalents.get(`${group} ${word}`.trimStart());
-  if (equivalent !== undefined) return `\nDid you mean "portolan ${equivalent}"?\n`;
+  const advice = equivalentAdvice(`${group} ${word}`.trimStart());
+  if (advice !== undefined) return `\n${advice}\n`;
   const suggested = suggestion(
     word,
     subcommands(group).map(([name]) => name),

@@ -35,7 +35,7 @@ describe('help', () => {
   test.each([
     ['help membres', 127, 'members'],
     ['services list', 1, 'catalog services'],
-    ['logs', 127, 'monitor'],
+    ['logs', 127, 'app logs'],
     ['app down', 1, 'app remove'],
     ['app restart web', 1, 'app rollout --force-recreate FILE SERVICE'],
   ])('"%s" exits with %i and suggests "%s"', async (line, code, suggested) => {
