@@ -135,6 +135,9 @@ plan() {
   printf '%s' "${steps%end}"
 }
 
+# Sets `text` to the value of a step's word. Without any output, printf of Bash 3.2 would assign its previous result.
+decode_word() { printf -v text .%b "$1" && text=${text#.}; }
+
 # Usage: run_steps STEPS [HOST]
 # With a host, only the steps whose first argument it is are run.
 run_steps() {
@@ -142,7 +145,7 @@ run_steps() {
   for line in $1; do
     IFS=$' \t\n' arguments=()
     for word in $line; do
-      text='' && printf -v text %b "$word"
+      decode_word "$word"
       arguments+=("$text")
     done
     [ $# = 1 ] || [ "${arguments[1]}" = "$2" ] || continue
@@ -159,11 +162,11 @@ run_steps_by_host() {
 
 # Lane 0 has the steps whose order matters. Those that only ask a question are spread over the other lanes.
 run_steps_of_host() {
-  local lane_steps='' line kind name lane count=0
+  local lane_steps='' line kind name text lane count=0
   while read -r line; do
     kind=${line%% *} name=${line#* } lane=0
-    printf -v name %b "${name%% *}"
-    [ "$name" = "$1" ] || continue
+    decode_word "${name%% *}"
+    [ "$text" = "$1" ] || continue
     [[ ! $kind =~ ^(list_|read_|connect$|check_ports$|check_paths$) ]] || lane=$((1 + count++ % lane_count))
     lane_steps+="$lane $line"$'\n'
   done < <(printf '%s\n' "$parallel_steps")
