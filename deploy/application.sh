@@ -25,6 +25,8 @@ source "$repository/deploy/application/preparation.sh"
 source "$repository/deploy/application/images.sh"
 # shellcheck source=deploy/application/build-context.sh
 source "$repository/deploy/application/build-context.sh"
+# shellcheck source=deploy/application/digests.sh
+source "$repository/deploy/application/digests.sh"
 # shellcheck source=deploy/application/files.sh
 source "$repository/deploy/application/files.sh"
 # shellcheck source=deploy/application/data.sh

@@ -1,6 +1,7 @@
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2154,SC2034
 # Gives a build the modes that Git records. Those of a checkout depend on its owner's umask, and become part of the image,
-# so the same commit would otherwise restart a service, or give it files that it cannot read.
+# so the same commit would otherwise restart a service, or give it files that it cannot read. The files of macOS's Finder
+# are omitted for the same reason.
 
 # The largest context that is copied for this, in KiB. A copy of that size takes seconds.
 context_kibibytes_max=524288
@@ -17,31 +18,61 @@ is_plainly_ignored() {
     plain_text <.dockerignore | grep -xF -e "$1" -e "$1/" -e "/$1" -e "/$1/" -e "**/$1" -e "**/$1/" >/dev/null
 }
 
-# Usage: copy_context CONTEXT DIRECTORY
-copy_context() (
-  cd -- "$1" || exit
+# Sets `entries` to the parts of the current directory that a build may read.
+select_entries() {
+  local entry
   entries=()
   shopt -s dotglob
   for entry in *; do is_plainly_ignored "$entry" || entries+=("./$entry"); done
+}
+
+has_finder_files() (
+  cd -- "$1" 2>/dev/null || exit
+  if [ -f .dockerignore ] && plain_text <.dockerignore | grep -xF '**/.DS_Store' >/dev/null; then exit 1; fi
+  select_entries
+  [ -n "$(find "${entries[@]}" -type f -name .DS_Store 2>/dev/null | sed -n 1p)" ]
+)
+
+# Usage: copy_context CONTEXT DIRECTORY
+copy_context() (
+  cd -- "$1" && select_entries || exit
   [ "$(du -sk "${entries[@]}" | awk '{ sum += $1 } END { printf "%.0f", sum }')" -le "$context_kibibytes_max" ] || exit
-  mkdir "$2" && cp -RPp "${entries[@]}" "$2" && find "$2" -type d -exec chmod u=rwx,go=rx,g-s {} + || exit
+  mkdir "$2" && cp -RPp "${entries[@]}" "$2" || exit
+  # Only root could delete files in a read-only directory.
+  find "$2" -type d ! -perm -200 -exec chmod u+w {} + || exit
+  if has_modes_of_umask .; then apply_modes_of_git "$2" || exit; fi
+  find "$2" -type f -name .DS_Store -exec rm -f {} +
+)
+
+# Usage: apply_modes_of_git COPY_OF_CURRENT_DIRECTORY
+apply_modes_of_git() {
+  find "$1" -type d -exec chmod u=rwx,go=rx,g-s {} + || return
   # chmod would follow a symbolic link, and a tracked file may have been deleted.
   git ls-files -z --recurse-submodules | while IFS= read -rd '' path; do
-    [[ ! -f $path || -L $path ]] || printf '%s\0' "$2/$path"
+    [[ ! -f $path || -L $path ]] || printf '%s\0' "$1/$path"
   done | xargs -0 chmod u+rw,go=rX
-)
+}
 
 # Usage: step_normalize_context - SERVICE CONTEXT
 step_normalize_context() {
-  local copy
+  local copy difference remedy sha256 print_modes print_sizes
   require_names "$2"
-  [[ $3 != *$'\n'* ]] && has_modes_of_umask "$3" || return 0
+  [[ $3 != *$'\n'* ]] || return 0
+  if has_modes_of_umask "$3"; then
+    difference='the file modes of your umask'
+    remedy='List its large directories in .dockerignore, or check it out with the umask 022.'
+  elif has_finder_files "$3"; then
+    difference="the Finder's .DS_Store files" remedy='Add the line **/.DS_Store to .dockerignore.'
+  else
+    return 0
+  fi
   is_printed_line "      context: $3" || is_printed_line "$(printed_path context "$3")" || reject_plan "the path $3"
-  copy=$scratch/context-$(printf %s "$3" | cksum | tr ' ' -)
+  warn_of_drive_modes "$3"
+  choose_file_programs
+  copy=$scratch/context-$(printf %s "$3" | "${sha256[@]}" | cut -c 1-32)
   if [ ! -d "$copy" ] && ! copy_context "$3" "$copy" 2>/dev/null; then
     rm -rf "$copy" 2>/dev/null || true
-    say "Warning: the image of $2 gets the file modes of your umask, because $3 is too large or not readable for a copy." \
-      'List its large directories in .dockerignore, or check it out with the umask 022.'
+    say "Warning: the image of $2 gets $difference, because $3 is too large or not readable for a copy. $remedy"
     return
   fi
   [ -e "$scratch/contexts.yaml" ] || echo services: >"$scratch/contexts.yaml"

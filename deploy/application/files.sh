@@ -1,72 +1,6 @@
-# shellcheck shell=bash disable=SC2154,SC2016
+# shellcheck shell=bash disable=SC2154,SC2016,SC2034
 # The steps that copy a project's read-only files to the hosts. Each copy is named by its digest, and is in the directory
 # portolan-files/PROJECT of Docker's data. A container of the agent's image writes it, so the SSH user need not be root.
-
-# The parts of the current directory that are omitted, because they are data or are covered by another mount.
-omitted=()
-# A copy can have the modes of another umask. The entries that the first of these may read are then readable by the second.
-# Each is "user", "group" or "all".
-old_readers='' new_readers=''
-
-# The workstation has the programs of GNU or of BSD.
-choose_file_programs() {
-  if command -v sha256sum >/dev/null; then sha256=(sha256sum); else sha256=(shasum -a 256); fi
-  if stat -c %a / >/dev/null 2>&1; then
-    print_modes=(stat -L -c '%a %u %g %n') print_sizes=(stat -L -c %s)
-  else
-    print_modes=(stat -L -f '%Lp %u %g %N') print_sizes=(stat -L -f %z)
-  fi
-}
-
-literal_pattern() { printf '%s\n' "$1" | sed 's/[][*?\\]/\\&/g'; }
-
-# Usage: find_entries FIND_EXPRESSION...
-find_entries() {
-  local part pruned=()
-  for part in ${omitted[@]+"${omitted[@]}"}; do pruned+=(-path "./$(literal_pattern "$part")" -prune -o); done
-  find . ${pruned[@]+"${pruned[@]}"} "$@"
-}
-
-# Searches a file or a directory. Usage: find_in PATH FIND_EXPRESSION...
-find_in() (if [ -d "$1" ]; then cd -- "$1" && find_entries "${@:2}"; else find -H "$@"; fi)
-
-# Prints who may read a new file of this checkout, which may have been made with another umask than the present one.
-usual_readers() {
-  local mode
-  mode=$("${print_modes[@]}" "${first_file:-}" 2>/dev/null) || mode=644
-  mode=$((8#${mode%% *} & ~8#$(umask)))
-  if ((mode & 8#004)); then echo all; elif ((mode & 8#040)); then echo group; else echo user; fi
-}
-
-# Reduces the lines of print_modes to what matters in a read-only mount. Write permissions of others depend on the umask,
-# and the user's own IDs on the workstation. An owner matters only if others cannot read the file.
-normalize_modes() {
-  awk -v user="$(id -u)" -v group="$(id -g)" -v old="$old_readers" -v new="$new_readers" '
-    function read_only(digit) { return digit % 4 >= 2 ? digit - 2 : digit }
-    {
-      by_user = int($1 / 100) % 10; by_group = read_only(int($1 / 10) % 10); by_others = read_only($1 % 10)
-      if (new != "" && old == (by_others >= 4 ? "all" : by_group >= 4 ? "group" : "user")) {
-        by_group = new == "user" ? 0 : read_only(by_user); by_others = new == "all" ? read_only(by_user) : 0
-      }
-      owner = (by_others < 4 && $2 != user ? $2 : "") ":" (by_others < by_group && $3 != group ? $3 : "")
-      print by_user by_group by_others, owner, substr($0, length($1 $2 $3) + 4)
-    }'
-}
-
-# Prints the names, modes and contents of a file or a directory. A symbolic link within a directory stays a link.
-print_manifest() (
-  export LC_ALL=C
-  if [ -d "$1" ]; then
-    cd -- "$1" &&
-      find_entries ! -type l -exec "${print_modes[@]}" {} + | normalize_modes | sort &&
-      find_entries -type f -exec "${sha256[@]}" {} + | sort &&
-      find_entries -type l -exec sh -c 'for link; do printf "%s -> %s\n" "$link" "$(readlink "$link")"; done' sh {} + | sort
-  else
-    "${print_modes[@]}" "$1" | normalize_modes | cut -d ' ' -f 1,2 && "${sha256[@]}" <"$1"
-  fi
-)
-
-digest_of() { print_manifest "$1" | "${sha256[@]}" | cut -c 1-32; }
 
 # The section also has the digests that the path would have with other umasks, from the widest to the narrowest.
 # Usage: step_describe_file - INDEX PATH MEBIBYTES_MAX ENTRIES_MAX [OMITTED_PART...]
@@ -88,10 +22,11 @@ step_describe_file() {
     die "cannot copy ${special%%$'\n'*}, because it is a socket, a pipe or a device, or has a line break in its name. $remedy"
   bytes=$(find_in "$path" -type f -exec "${print_sizes[@]}" {} + | awk '{ sum += $1 } END { printf "%.0f", sum }')
   [ "$bytes" -le $(($4 * 1024 * 1024)) ] || die "$path is larger than $4 MiB, which is the limit for a copy. $remedy"
-  digest=$(digest_of "$path") || die "cannot read $path"
+  digest=$(planned_digest_of "$path" "${@:6}") || die "cannot read $path"
+  warn_of_drive_modes "$path"
   state=$(git_state "$path" "${@:6}")
   for new_readers in all group user; do
-    if [ "$new_readers" = "$old_readers" ]; then variants+=" $digest"; else variants+=" $(digest_of "$path")"; fi
+    if [ "$new_readers" = "$old_readers" ]; then variants+=" $digest"; else variants+=" $(planned_digest_of "$path" "${@:6}")"; fi
     [[ $state == tracked || $new_readers != "$old_readers" ]] || break
   done
   section "file $2 $digest $bytes $state$variants"
@@ -141,7 +76,9 @@ step_copy_file() {
   say "$1: copying $5"
   choose_file_programs
   old_readers=$(usual_readers)
-  for new_readers in '' all group user; do [ "$(digest_of "$5")" != "$4" ] || break; done
+  omit_finder_files "$5"
+  # The other hosts may have a copy with the Finder's files. If no form matches, print_archive reports the change.
+  choose_readers "$5" "$4" || { omitted=("${@:6}") && choose_readers "$5" "$4"; } || true
   print_archive "$5" "$4" | run_file_helper "$1" "$2" "--volume=${3%/*}:/files" \
     sh -c "$(cat "$repository/deploy/application/receive-file.sh")" sh "${3##*/}" "$4" "$old_readers" "$new_readers" ||
     die "cannot copy $5 to $1"

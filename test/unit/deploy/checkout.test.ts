@@ -53,3 +53,56 @@ test('new data gets the tracked files and their directories, without placeholder
     print_tracked_archive "$PWD/p" inner >archive; tar -tf archive`;
   expect(runFunctions(script)).toEqual(['./', './a b/', './a b/-c', './logs/']);
 });
+
+describe("the Finder's files", () => {
+  const site = `project=shop; mkdir -p 'site/a [b]'; echo x >site/page; commit; choose_file_programs
+    digest() { step_describe_file - 0 "$PWD/site" 1 20 | cut -d ' ' -f 4; }
+    browse() { echo "$1" | tee site/.DS_Store >'site/a [b]/.DS_Store'; }
+    run_file_helper() { cat >../archive; }
+    copied() { step_copy_file a image /files/shop "$(digest)" "$PWD/site" >/dev/null; tar -tf ../archive | LC_ALL=C sort; }`;
+
+  test('change no digest, and are not copied', () => {
+    const [digest, ...rest] = run(`${site}; digest; browse 1; digest; browse 2; digest; copied`);
+    expect(rest).toEqual([digest, digest, './', './a [b]/', './page']);
+  });
+
+  test('stay in a copy of version 0.6.0 while it matches, also for a further host', () => {
+    const [clean, deployed, ...rest] = run(`${site}; digest; browse 1; digest_of site
+      report=/var/lib/docker/portolan-files/shop/$(digest_of site)
+      digest; copied | grep -c DS_Store; browse 2; digest`);
+    expect(deployed).not.toBe(clean);
+    expect(rest).toEqual([deployed, '2', clean]);
+  });
+
+  test.each([':', 'rm -rf .git'])('are not part of a build after "%s"', (change) => {
+    const lines = run(`${site}; browse 1; ${change}; step_normalize_context - web "$PWD/site"; cat site/.DS_Store
+      cd $(grep -o '/[^ ]*' ../contexts.yaml); find . | LC_ALL=C sort`);
+    expect(lines).toEqual(['1', '.', './a [b]', './page']);
+  });
+
+  test('cause no copy of a context that ignores them', () => {
+    const script = `${site}; browse 1; echo '**/.DS_Store' >.dockerignore; step_normalize_context - web "$PWD"; ls ..`;
+    expect(run(script)).toEqual(['first']);
+  });
+});
+
+describe('a checkout whose modes Git ignores', () => {
+  const checkout = 'mkdir site; echo x >site/run; commit; git config core.fileMode false';
+  const [directory, file] = ['site', 'site/run'].map((path) => `step_describe_file - 0 "$PWD/${path}" 1 20`);
+  const build = 'step_normalize_context - web "$PWD"';
+  const warningsOf = (script: string): string[] => run(script).filter((line) => !line.startsWith('###'));
+
+  test.each([directory, file, build, `${directory}; ${file}; ${build}`])('gets one warning from %s', (steps) => {
+    const warnings = warningsOf(`${checkout}; chmod -R 777 .; ${steps}`);
+    expect(warnings).toEqual([expect.stringContaining("differ from Git's, as on a Windows drive")]);
+  });
+
+  test('gets no warning while the modes agree', () => {
+    expect(warningsOf(`${checkout}; ${directory}; ${build}`)).toEqual([]);
+  });
+
+  test('is built with its executable bits', () => {
+    const lines = run(`${checkout}; chmod -R 777 .; ${build}; ls -l ../context-*/site/run`);
+    expect(lines.at(-1)).toMatch(/^-rwxr-xr-x/);
+  });
+});

@@ -10,6 +10,8 @@ const prelude = String.raw`set -euo pipefail; umask 022
   die() { echo "$*"; exit 1; }
   section() { echo "$1"; }
   source "$0/guards.sh"
+  scratch=$PWD project=shop report=''
+  source "$0/digests.sh"
   source "$0/files.sh"
   source "$0/data.sh"
   require_mounted_path() { :; }
