@@ -26,7 +26,8 @@ const stopUsersOf = ({ host, location }: Place): string =>
 
 /** Returns the command that copies a path of the workstation to a host. */
 export function uploadCommand(path: string, to: Place, isFile = false): string {
-  return `tar -cf - -C ${shellQuote(isFile ? posix.dirname(path) : path)} ${memberOf(path, isFile)} | ${unpackAt(to, isFile)}`;
+  // Without this variable, the tar of macOS adds a file for the attributes of each file.
+  return `COPYFILE_DISABLE=1 tar -cf - -C ${shellQuote(isFile ? posix.dirname(path) : path)} ${memberOf(path, isFile)} | ${unpackAt(to, isFile)}`;
 }
 
 /**
