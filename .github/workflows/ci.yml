@@ -32,6 +32,26 @@ jobs:
         env:
           PORTOLAN_TEST_NODE: current
 
+  macos:
+    name: npm test and the scripts on macOS
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Some tests read the scripts of earlier releases.
+          fetch-depth: 0
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - name: Prefer the system's Bash 3.2 and tools to those of Homebrew
+        run: printf '%s\n' /usr/bin /bin >>"$GITHUB_PATH"
+      - run: bash -c '[[ $BASH_VERSION == 3.2.* ]]'
+      - run: npm test
+      - run: npx vitest run test/unit/deploy/ test/e2e/deployment/
+        if: ${{ !cancelled() }}
+
   check:
     name: Static checks
     runs-on: ubuntu-latest

@@ -18,7 +18,7 @@ const sshPort = 22;
 const [roundTripMs, hosts, program, ...args] = process.argv.slice(2);
 
 const proxies: DelayingProxy[] = [];
-const settings = [`Include ${homedir()}/ssh_config`];
+const settings = [`Include "${homedir()}/ssh_config"`];
 for (const host of hosts!.split(',')) {
   const proxy = new DelayingProxy(Number(roundTripMs));
   proxies.push(proxy);
@@ -32,7 +32,7 @@ for (const host of hosts!.split(',')) {
 const directory = join(homedir(), 'delayed-ssh');
 mkdirSync(directory, { recursive: true });
 writeFileSync(join(directory, 'config'), settings.join('\n'));
-writeFileSync(join(directory, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh -F ${directory}/config "$@"\n`, { mode: 0o755 });
+writeFileSync(join(directory, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh -F '${directory}/config' "$@"\n`, { mode: 0o755 });
 
 const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` };
 const startMs = performance.now();

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { currentRelease, earlierRelease } from '../../engine/calls-by-name/releases.ts';
 import { importApp, skipReason, TwoHosts } from '../../engine/deployment/two-hosts.ts';
+import { asReleased } from '../../engine/production/workstation.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import {
   checkThresholds,
@@ -68,7 +69,7 @@ function commandOf(subject: Subject, file: string): string {
     // The copy in PORTOLAN_TEST_BUNDLE lacks the packaged script.
     portolan: `${process.execPath} ${current.directory}/dist/portolan.js deploy ${file}`,
     script: `${current.directory}/deploy/cluster.sh deploy ${file}`,
-    '0.5.0': `${earlier.directory}/deploy/cluster.sh deploy ${file}`,
+    '0.5.0': `env ${asReleased} ${earlier.directory}/deploy/cluster.sh deploy ${file}`,
     compose: `docker -H ssh://${plainHost.address} compose -f ${file} up -d`,
   }[subject];
 }
@@ -106,7 +107,7 @@ async function measure(subject: Subject, { size, isRelease }: Case): Promise<Mea
     roundTripMs,
     addressesOf(machines).join(),
   ];
-  const prefix = ['PORTOLAN_DRAIN_WAIT=0', `PORTOLAN_IMAGE=${current.image}`, ...workstation.onLan, ...delay].join(' ');
+  const prefix = ['PORTOLAN_DRAIN_WAIT=0', `PORTOLAN_IMAGE=${current.image}`, ...delay].join(' ');
   const before = await runningContainers();
   const output = await workstation.type(`${prefix} ${commandOf(subject, file)} 2>&1`);
   const replaced = (await runningContainers())

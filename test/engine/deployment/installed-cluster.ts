@@ -38,6 +38,7 @@ export class InstalledCluster {
     const directory = join(this.#directory, 'workstation');
     this.#workstation = new Workstation({
       directory,
+      projects: this.projectDirectory,
       lan,
       dockerHost: build.engine.host,
       repository: this.projectDirectory,

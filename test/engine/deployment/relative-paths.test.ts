@@ -1,4 +1,5 @@
 // Follows the guide to an application's data on two real hosts. Each case builds on the earlier ones.
+import { execFileSync } from 'node:child_process';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
@@ -47,9 +48,10 @@ describe.skipIf(skipReason !== undefined)('a writable relative path', { timeout 
   afterAll(() => cluster?.close(), timeout);
 
   test('with local content is refused, and the printed command takes that content along', async () => {
-    await type('mkdir data; echo first >data/rows; install -m 600 /dev/null state; chown -R 1234 data state');
+    await type('mkdir data; echo first >data/rows; install -m 600 /dev/null state');
+    execFileSync('chown', ['-R', '1234', 'data', 'state'], { cwd: directory });
     const refusal = await type('! portolan deploy');
-    await type(/tar -cf .*/.exec(refusal)![0]);
+    await type(/COPYFILE_DISABLE=1 tar -cf .*/.exec(refusal)![0]);
     expect(await type('portolan deploy')).toContain('a read-only copy, because Git tracks it');
     await type(`portolan app exec db sh -ec 'echo second >>/data/rows; echo >/state; : >/state'`);
     expect(await rows()).toBe('first\nsecond');

@@ -7,7 +7,7 @@ import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
 import { preinstallImage, type Release } from '../calls-by-name/releases.ts';
 import { type Machine, Switch } from '../production/machine.ts';
-import { SshMachine, Workstation } from '../production/workstation.ts';
+import { asReleased, SshMachine, Workstation } from '../production/workstation.ts';
 
 export const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
@@ -41,7 +41,8 @@ export class TwoHosts {
     // The user who logs in to the hosts must be able to reach its home directories.
     chmodSync(this.#directory, 0o755);
     const directory = join(this.#directory, 'workstation');
-    this.workstation = new Workstation({ directory, lan, dockerHost: build.engine.host, repository });
+    const projects = join(this.#directory, 'projects');
+    this.workstation = new Workstation({ directory, projects, lan, dockerHost: build.engine.host, repository });
     this.hosts = [this.addMachine('server'), this.addMachine('client')];
   }
 
@@ -76,7 +77,8 @@ export class TwoHosts {
 
   /** Runs the script of a release, and returns all of its output. */
   run({ directory, image }: Release, command: string, variables = ''): Promise<string> {
-    return this.workstation.type(`${variables} PORTOLAN_IMAGE=${image} ${directory}/deploy/cluster.sh ${command} 2>&1`);
+    const script = `${directory === repository ? '' : asReleased} ${directory}/deploy/cluster.sh`;
+    return this.workstation.type(`${variables} PORTOLAN_IMAGE=${image} ${script} ${command} 2>&1`);
   }
 
   /** Creates a directory that all machines see, and that `close` removes. */

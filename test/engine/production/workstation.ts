@@ -1,20 +1,31 @@
-/** The reader of the manual: a terminal with Docker in a clone of the repository, which reaches the hosts over SSH. */
+/**
+ * The reader of the manual: a terminal with Docker in a clone of the repository, which reaches the hosts over SSH.
+ * Its home directory has a space in its name, and each login prints a warning.
+ */
 import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { dockerEnv, Machine, type MachineOptions, type Switch } from './machine.ts';
+import { WorkstationAccount } from './workstation-account.ts';
 
 const run = promisify(execFile);
 
 /** The ordinary user that the workstation logs in as. Its group owns each host's Docker socket. */
 const login = { name: 'operator', id: 22_022 };
 const dockerPath = (dockerEnv as NodeJS.ProcessEnv)['PATH'];
+/** A host's login prints this variable of the workstation, as Bash warns of a forwarded locale that the host lacks. */
+const warningVariable = 'TEST_LOGIN_WARNING';
+export const loginWarning = 'bash: warning: setlocale: LC_ALL: cannot change locale (en_US.UTF-8)';
+/** The command prefix for the script of a release, which may need a silent login and a recent Bash. */
+export const asReleased = `${warningVariable}= /bin/bash`;
 
 export interface WorkstationOptions {
-  /** The home directory. */
+  /** The home directory has this path, followed by " home". */
   readonly directory: string;
+  /** A directory outside the home directory whose files belong to the user. */
+  readonly projects?: string;
   readonly lan: Switch;
   readonly dockerHost: string;
   readonly repository: string;
@@ -31,34 +42,36 @@ export class Workstation {
   readonly onLan: readonly [string, ...string[]];
   readonly #repository: string;
   readonly #env: NodeJS.ProcessEnv;
+  readonly #account: WorkstationAccount;
+  readonly #ownDirectories: readonly string[];
 
-  constructor({ directory, lan, dockerHost, repository, hostNames = {} }: WorkstationOptions) {
-    this.clusterDirectory = join(directory, 'cluster');
-    this.key = join(directory, 'key');
+  constructor({ directory, projects, lan, dockerHost, repository, hostNames = {} }: WorkstationOptions) {
+    const home = `${directory} home`;
+    this.clusterDirectory = join(home, 'cluster');
+    this.key = join(home, 'key');
     this.onLan = ['nsenter', `--target=${lan.pid}`, '--net'];
     this.#repository = repository;
-    const bin = join(directory, 'bin');
-    mkdirSync(bin, { recursive: true });
+    this.#account = new WorkstationAccount(home, dockerHost);
+    this.#ownDirectories = projects === undefined ? [home] : [home, projects];
     execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', this.key]);
-    writeFileSync(join(directory, 'known_hosts'), `* ${readFileSync(`${this.key}.pub`, 'utf8')}`);
+    writeFileSync(join(home, 'known_hosts'), `* ${readFileSync(`${this.key}.pub`, 'utf8')}`);
     const settings = [
       `User ${login.name}`,
-      `IdentityFile ${this.key}`,
-      `UserKnownHostsFile ${directory}/known_hosts`,
+      `IdentityFile "${this.key}"`,
+      `UserKnownHostsFile "${home}/known_hosts"`,
+      `SendEnv ${warningVariable}`,
       'BatchMode yes',
       // The default key exchange takes several times as much CPU time.
       'KexAlgorithms curve25519-sha256',
       ...Object.entries(hostNames).map(([name, address]) => `Host ${name}\nHostName ${address}`),
     ];
-    writeFileSync(join(directory, 'ssh_config'), settings.join('\n'));
+    writeFileSync(join(home, 'ssh_config'), settings.join('\n'));
     // The wrapper is needed because ssh ignores $HOME when it looks for its configuration.
-    const ssh = `#!/bin/sh\nexec ${this.onLan.join(' ')} /usr/bin/ssh -F ${directory}/ssh_config "$@"\n`;
-    writeFileSync(join(bin, 'ssh'), ssh, { mode: 0o755 });
+    const ssh = `#!/bin/sh\nexec /usr/bin/ssh -F '${home}/ssh_config' "$@"\n`;
+    writeFileSync(join(this.#account.bin, 'ssh'), ssh, { mode: 0o755 });
     this.#env = {
-      ...dockerEnv,
-      PATH: `${bin}:${dockerPath}`,
-      HOME: directory,
-      DOCKER_HOST: dockerHost,
+      ...this.#account.env,
+      [warningVariable]: loginWarning,
       // The callers' requests are short, so a drain need not take the default 10 s.
       PORTOLAN_DRAIN_WAIT: '1',
     };
@@ -67,7 +80,7 @@ export class Workstation {
   /** Runs commands and stops at the first error. @returns their standard output. */
   async type(commands: string, timeoutMs = 600_000): Promise<string> {
     const options = { cwd: this.#repository, env: this.#env, timeout: timeoutMs };
-    const running = run('bash', ['-eo', 'pipefail', '-c', commands], options);
+    const running = run(...this.#prepareShell(commands), options);
     running.child.stdin?.end();
     try {
       return (await running).stdout.trim();
@@ -79,7 +92,7 @@ export class Workstation {
 
   /** Starts commands in a new process group, for a test that sends them input or signals. */
   start(commands: string): ChildProcessWithoutNullStreams {
-    return spawn('bash', ['-eo', 'pipefail', '-c', commands], {
+    return spawn(...this.#prepareShell(commands), {
       cwd: this.#repository,
       env: this.#env,
       detached: true,
@@ -111,6 +124,12 @@ export class Workstation {
   follow(step: number, block = 0): Promise<string> {
     return this.type(this.commandsOf('tutorial-cluster.md', `${step}. `, block));
   }
+
+  #prepareShell(commands: string): [program: string, args: string[]] {
+    this.#account.takeOwnership(this.#ownDirectories);
+    const [program, ...args] = [...this.onLan, ...this.#account.prefix];
+    return [program, [...args, 'bash', '-eo', 'pipefail', '-c', commands]];
+  }
 }
 
 /** A machine that runs an SSH server for the workstation. */
@@ -121,9 +140,12 @@ export class SshMachine extends Machine {
     chownSync(join(directory, 'home'), login.id, login.id);
     const account = `${login.name}:*:${login.id}:${login.id}::${directory}/home:/bin/sh\n`;
     writeFileSync(join(directory, 'passwd'), account + readFileSync('/etc/passwd', 'utf8'));
+    mkdirSync(join(directory, 'home/.ssh'));
+    writeFileSync(join(directory, 'home/.ssh/rc'), `[ -z "$${warningVariable}" ] || echo "$${warningVariable}" >&2\n`);
     const settings = [
-      `HostKey ${key}`,
-      `AuthorizedKeysFile ${key}.pub`,
+      `HostKey "${key}"`,
+      `AuthorizedKeysFile "${key}.pub"`,
+      `AcceptEnv ${warningVariable}`,
       'StrictModes no',
       `SetEnv PATH=${dockerPath} DOCKER_CONFIG=${dockerEnv.DOCKER_CONFIG}`,
     ];

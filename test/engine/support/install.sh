@@ -17,6 +17,9 @@ command -v mmdebstrap >/dev/null 2>&1 || missing="$missing mmdebstrap"
 # The workstation script is checked with ShellCheck, and reaches its hosts over SSH.
 command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
 [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
+# The workstation has the awk and the tar of BSD.
+command -v original-awk >/dev/null 2>&1 || missing="$missing original-awk"
+command -v bsdtar >/dev/null 2>&1 || missing="$missing libarchive-tools"
 # Deployments pull from a registry that needs a login, and must work with a login shell that is not a POSIX shell.
 command -v docker-registry >/dev/null 2>&1 || missing="$missing docker-registry"
 command -v fish >/dev/null 2>&1 || missing="$missing fish"
