@@ -23,7 +23,8 @@ unpack() {
   ending=$(tail -c 13 "$work/archive" | tr -d '\000')
   [ "${ending% *}" = complete ]
   mkdir "$work/content"
-  tar -xpf "$work/archive" -C "$work/content" --numeric-owner --warning=no-unknown-keyword --warning=no-timestamp
+  truncate -s -13 "$work/archive"
+  tar -xpf "$work/archive" --ignore-zeros -C "$work/content" --numeric-owner --warning=no-unknown-keyword --warning=no-timestamp
   find "$work/content" -type f -exec chmod ug-s {} +
   sync -f "$work"
   if [ "$ending" = 'complete file' ]; then

@@ -131,7 +131,7 @@ step_create_data() {
 # Usage: print_tracked_archive PATH [OMITTED_PART...]
 print_tracked_archive() {
   if [ ! -d "$1" ]; then
-    COPYFILE_DISABLE=1 tar -chf - -C "${1%/*}/" "./${1##*/}" && printf 'complete file'
+    archive_file "$1" && printf 'complete file'
     return
   fi
   tracked_files "$@" | LC_ALL=C awk -F / -v placeholders="$placeholders" '
@@ -140,7 +140,7 @@ print_tracked_archive() {
       directory = "."
       for (part = 2; part < NF; part++) if (!is_listed[directory = directory "/" $part]++) print directory
       if ($0 !~ placeholders) print
-    }' | (cd -- "$1" && COPYFILE_DISABLE=1 tar -cf - --no-recursion -T -) && printf 'complete tree'
+    }' | archive_entries "$1" && printf 'complete tree'
 }
 
 # Usage: step_seed_data HOST AGENT_IMAGE DOCKER_DIRECTORY NAME PATH [OMITTED_PART...]

@@ -49,19 +49,25 @@ step_list_copies() {
   fi
 }
 
+# Archives the entries that the input lists, one on each line. Arguments are the only way to select them that every tar
+# has, so a long list gives several archives in a row. Without the variables, the tar of macOS adds a file for the
+# attributes of each file, and that of GNU interprets backslashes. Usage: archive_entries DIRECTORY [TAR_OPTION]
+archive_entries() (
+  cd -- "$1" && LC_ALL=C tr '\n' '\000' | COPYFILE_DISABLE=1 TAR_OPTIONS=--no-unquote xargs -0 tar -cf - --no-recursion "${@:2}"
+)
+
+# Follows a symbolic link. Usage: archive_file PATH
+archive_file() { printf './%s\n' "${1##*/}" | archive_entries "${1%/*}/" -h; }
+
 # The last word confirms that the archive is complete, and has the content that was planned. Usage: print_archive PATH DIGEST
 print_archive() {
-  local sha256 print_modes print_sizes kind=file part anchor=./ exclusions=()
+  local sha256 print_modes print_sizes kind=file
   choose_file_programs
-  # The tar of BSD ignores a leading dot, and would exclude that name in every directory.
-  [[ $(tar --version 2>&1) != bsdtar* ]] || anchor=^
-  for part in ${omitted[@]+"${omitted[@]}"}; do exclusions+=("--exclude=$anchor$(literal_pattern "$part")"); done
-  # Without this variable, the tar of macOS adds a file for the attributes of each file.
   if [ -d "$1" ]; then
     kind=tree
-    COPYFILE_DISABLE=1 tar -cf - ${exclusions[@]+"${exclusions[@]}"} -C "$1" . || return
+    find_in "$1" -print | archive_entries "$1" || return
   else
-    COPYFILE_DISABLE=1 tar -chf - -C "${1%/*}/" "./${1##*/}" || return
+    archive_file "$1" || return
   fi
   [ "$(digest_of "$1")" = "$2" ] || die "$1 has changed since the plan was made. Run the command again."
   printf 'complete %s' "$kind"

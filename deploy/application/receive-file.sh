@@ -16,7 +16,8 @@ case $(tail -c 13 "$work/archive" | tr -d '\000') in
   'complete file') is_file=1 ;;
   *) exit 1 ;;
 esac
-tar -xpf "$work/archive" -C "$work/content" --numeric-owner --warning=no-unknown-keyword --warning=no-timestamp
+truncate -s -13 "$work/archive"
+tar -xpf "$work/archive" --ignore-zeros -C "$work/content" --numeric-owner --warning=no-unknown-keyword --warning=no-timestamp
 case ${4:-} in
   all) mode=go=u ;;
   group) mode=g=u,o= ;;
