@@ -113,7 +113,7 @@ export function limitWarnings(trace: CallTrace): readonly Explanation[] {
     const cause = `The name ${called.host} resolves only in the containers of the Compose project ${meaning.project}, and none of them runs on this host. ${dnsName} was tested instead.`;
     warnings.push({ code: 'short_name_of_other_project', cause, remedy: "Run this command on the caller's host." });
   }
-  if (caller !== undefined && caller.state !== 'running') {
+  if (caller?.isKnownCaller === true && caller.state !== 'running') {
     const cause = `The container ${caller.name} is ${caller.state}. The test has used its networks and resolver settings.`;
     warnings.push({ code: 'caller_not_running', cause, remedy: 'Read its logs:', command: logsCommand(caller.name) });
   }

@@ -119,9 +119,11 @@ export function chooseCaller(containers: readonly LocalContainer[], criteria: Ca
       const isKnownCaller = !isInstance && mentions(container, name);
       const usesAgent = resolversOf(container).includes(agentResolver);
       const caller = { ...container, isKnownCaller };
-      if (isKnownCaller) return { caller, rank: usesAgent ? 3 : 4 };
-      if (usesAgent && hasRoute(container) && !isInstance) return { caller, rank: 2 };
-      return { caller, rank: project === undefined ? 0 : 1 };
+      if (isKnownCaller) return { caller, rank: usesAgent ? 4 : 5 };
+      // The state of an unrelated container would distract from the result, but only a project's container resolves its short names.
+      if (container.state !== 'running') return { caller, rank: project === undefined ? 0 : 1 };
+      if (usesAgent && hasRoute(container) && !isInstance) return { caller, rank: 3 };
+      return { caller, rank: project === undefined ? 0 : 2 };
     });
   return ranked.filter(({ rank }) => rank > 0).sort((a, b) => b.rank - a.rank)[0]?.caller;
 }
