@@ -1,4 +1,5 @@
 /** Maps the agent's configuration to the options of each component. */
+import type { ApiListener } from '../host/environment/index.ts';
 import type { Config } from '../base/config/index.ts';
 import type { DnsAddress, DnsOptions } from '../dns/index.ts';
 import { type HttpListener, httpOptionDefaults, type HttpOptions } from '../http/index.ts';
@@ -108,6 +109,14 @@ export function httpListeners({ unixSockets, addresses, ports }: Config): readon
           : { kind: 'tcp', host: address, port, tls },
       );
   return [...on(addresses.http, ports.http, false), ...(ports.https > 0 ? on(addresses.https, ports.https, true) : [])];
+}
+
+export function apiListeners({ addresses, ports }: Config): readonly ApiListener[] {
+  return (['http', 'https', 'dns'] as const).map((api) => ({
+    api,
+    hosts: addresses[api].filter((address) => !address.startsWith(unixPrefix)),
+    port: ports[api],
+  }));
 }
 
 export function registratorOptionsOf(

@@ -3,7 +3,7 @@
  * the lifecycle.
  */
 import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../base/config/index.ts';
-import { sourceWarnings } from '../host/environment/index.ts';
+import { loopbackWarnings, sourceWarnings } from '../host/environment/index.ts';
 import type { Clock, Logger } from '../base/interfaces/index.ts';
 import { compatibleVersion, messageOf, portolanVersion } from '../base/lib/index.ts';
 import { containedClock } from '../platform/error-catching-clock.ts';
@@ -23,7 +23,7 @@ import { assembleApis } from './assembly/apis.ts';
 import { assembleCluster } from './assembly/cluster.ts';
 import { createContext } from './assembly/context.ts';
 import { assembleLocal, type LocalComponents } from './assembly/local.ts';
-import { isSecondaryServer, httpOptions, logLevelOf } from './component-options.ts';
+import { isSecondaryServer, apiListeners, httpOptions, logLevelOf } from './component-options.ts';
 import { logCrashes } from './crash-log.ts';
 import { requireLogLevel, CurrentConfig } from './current-config.ts';
 import { createLeaveFile } from './leave-file.ts';
@@ -179,7 +179,11 @@ class RunningAgent {
     this.#printBanner(components.nodeId, addresses);
     for (const warning of this.#warnings) this.#logger.warn(warning);
     warnOfExposedApi(this.#settings.config, this.#logger);
-    for (const { text, fix } of sourceWarnings(addresses.facts, addresses.advertise.candidates)) {
+    const ofEnvironment = [
+      ...sourceWarnings(addresses.facts, addresses.advertise.candidates),
+      ...loopbackWarnings(apiListeners(this.#settings.config), addresses.facts),
+    ];
+    for (const { text, fix } of ofEnvironment) {
       this.#logger.warn(text, { fix });
     }
     const removeSignalHandlers = installSignalHandlers(components.signals);

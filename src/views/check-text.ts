@@ -1,4 +1,5 @@
 /** Describes a health check in a few words. */
+import { checkAdvicePrefix } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
 
 /** The number of characters that {@link quoteOutput} keeps from the start, and from the end, of a long output. */
@@ -26,9 +27,16 @@ export function summarizeOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'O
   return output.split('\n').find((line) => line.trim() !== '') ?? (type === '' ? check.Name : `${type} check`);
 }
 
+export const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);
+
+/** Returns the advice that the agent has added to a connection error. A response body or a command's output has none. */
+export function adviceOf({ Type, Output }: Pick<HealthCheck, 'Output' | 'Type'>): string | undefined {
+  return networkCheckTypes.has(Type) && !Output.startsWith('HTTP ') ? Output.split(checkAdvicePrefix)[1] : undefined;
+}
+
 /** Returns a check's output as one line. A command often prints its cause last, as curl does after its progress meter. */
 export function quoteOutput(check: Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'>): string {
-  const isSummarized = check.Output.startsWith('HTTP ') || check.Output.trim() === '';
+  const isSummarized = check.Output.startsWith('HTTP ') || check.Output.trim() === '' || adviceOf(check) !== undefined;
   const [, method, path] = /^HTTP (\w+) \w+:\/\/[^/\s]+(\/[^?\s]*)\S*: \d{3} /.exec(check.Output) ?? [];
   const text = (isSummarized ? `${summarizeOutput(check)}${path ? ` for ${method} ${path}` : ''}` : check.Output)
     .trim()

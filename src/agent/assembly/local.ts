@@ -34,6 +34,7 @@ import type { RestoredContainers } from '../local/restored-containers.ts';
 import { Timeline } from '../local/timeline.ts';
 import { DockerConnectionProblem } from '../problems/docker-connection-problem.ts';
 import type { ClusterComponents } from './cluster.ts';
+import { bridgeNetworkOf } from './bridge-network.ts';
 import { assembleClusterPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
 import { assembleDeployedContainers } from './deployed-containers.ts';
@@ -118,6 +119,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
         owner: `${config.nodeName}:${config.ports.serfLan}`,
       },
       tls: checkTls(context),
+      bridge: bridgeNetworkOf(context.addresses),
     },
     onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
   });

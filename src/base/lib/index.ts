@@ -88,3 +88,4 @@ export {
   isBroken,
   isDeliberate,
 } from './containers/deployed-container.ts';
+export { checkAdvicePrefix } from './text/check-advice.ts';

@@ -14,6 +14,7 @@ import type {
   VirtualAddressesView,
 } from '../../base/model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView, internalDnsHost } from '../../views/index.ts';
+import { closedConnectionAdvice } from '../shared/cluster/closed-connection.ts';
 
 /** The unprocessed API responses. */
 export interface HostResponses {
@@ -173,8 +174,8 @@ export function formatQueryError(error: unknown): string {
   const isDenied = error instanceof UnexpectedResponseError && error.status === 403;
   const rule = isDenied ? '\nThe token needs this ACL rule: agent_prefix "" { policy = "read" }' : '';
   const isAbsent = message.includes('127.0.0.1:8500: connect: connection refused');
-  const elsewhere = isAbsent
-    ? '\nOn a workstation, use "portolan app ps", or run this command through "portolan host cli".'
-    : '';
-  return `Error querying agent: ${message}${rule}${elsewhere}`;
+  const advice = isAbsent
+    ? 'Start the agent, or try one with "portolan agent -dev". On a workstation, use "portolan app ps", or run this command through "portolan host cli".'
+    : closedConnectionAdvice(message);
+  return `Error querying agent: ${message}${rule}${advice === undefined ? '' : `\n${advice}`}`;
 }

@@ -7,6 +7,7 @@ import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from
 import { ConcurrencyLimiter, redactUrls } from '../../base/lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../../base/model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
+import { type BridgeNetwork, withBridgeAdvice } from './bridge-advice.ts';
 import { ContainerPauses } from './container-pauses.ts';
 import { ContainerSlots } from './container-slots.ts';
 import { IntervalCheck } from './interval-check.ts';
@@ -53,6 +54,8 @@ interface ChecksOptions {
   /** Returns the current value of `discard_check_output`. If it is true, only statuses are reported. */
   readonly discardOutput?: () => boolean;
   readonly residentShell?: ResidentShellSetting;
+  /** Undefined unless the agent runs in a container on a bridge. */
+  readonly bridge?: BridgeNetwork | undefined;
   /** The User-Agent header of checks. The default is `Consul Health Check`. */
   readonly userAgent?: string;
   /** The TLS settings for HTTP and gRPC checks. */
@@ -244,8 +247,9 @@ class CheckManager implements Checks {
       return { kind: 'alias', check: new AliasCheck({ target, source, token, clock, outputBytesMax, onStatus }) };
     }
     const timeoutMs = timeoutMsOf(type, definition);
-    const runner = this.#runner(type, definition, timeoutMs, outputBytesMax, initial.isFromLabels === true);
-    if (runner === undefined) return { kind: 'none' };
+    const plainRunner = this.#runner(type, definition, timeoutMs, outputBytesMax, initial.isFromLabels === true);
+    if (plainRunner === undefined) return { kind: 'none' };
+    const runner = options.bridge ? withBridgeAdvice(plainRunner, definition, options.bridge) : plainRunner;
     const configuredMs = definition.intervalMs ?? 0;
     const intervalMs = effectiveIntervalMs(configuredMs);
     if (configuredMs < intervalMs) {

@@ -33,13 +33,15 @@ export {
   type NetworkHistory,
 } from './address/network-choice.ts';
 export { NetworkFollower } from './address/network-follower.ts';
-export { detectNetworkMode, isBehindNat } from './network-mode.ts';
+export { type ApiListener, loopbackWarnings } from './address/loopback-listeners.ts';
+export { detectNetworkMode, isBehindNat, isOnBridge } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 export { type AgentPorts, checkPublishedPorts } from './address/published-port-validation.ts';
 export { collectFacts, type CollectOptions, probesTotalMs } from './probes.ts';
 export { addressesOnRoutes, defaultRouteInterface, parseRoutes, type Route } from './routes.ts';
 export { collectStartupFacts } from './startup-facts.ts';
 export { type HttpRequest, type ProbeDeps, withProbeTimeout } from './probe-dependencies.ts';
-export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
+export { collectDoctorReport, type DoctorReport, type DoctorSettings } from './doctor.ts';
+export { formatDoctor } from './doctor-format.ts';
 export { type AddressDetection, type AgentSelfBody, type RunningAgent, runningAgentOf } from './running-agent.ts';
 export { type JoinDeps, resolveJoinAddresses } from './cloud-join.ts';

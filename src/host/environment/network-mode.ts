@@ -22,9 +22,11 @@ export interface NetworkModeVerdict {
   readonly why: string;
 }
 
+export const isOnBridge = (mode: NetworkMode): boolean => mode === 'bridge' || mode === 'user-bridge';
+
 /** Returns true if, in this network mode, the address of this process is unreachable from other hosts. */
 export function isBehindNat(mode: NetworkMode): boolean {
-  return mode === 'bridge' || mode === 'user-bridge' || mode === 'unknown';
+  return isOnBridge(mode) || mode === 'unknown';
 }
 
 /** Matches the names that bridges, veth pairs and other container interfaces have on a host. */

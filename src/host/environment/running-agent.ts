@@ -1,6 +1,7 @@
 /** Reads the role, ports and addresses of a running agent from the body of `/v1/agent/self`. */
 import type { AdvertiseDecision } from './address/advertise.ts';
 import type { HostAddressDecision } from './address/host-address.ts';
+import { type ApiListener, apiListenerOf } from './address/loopback-listeners.ts';
 import type { AgentPorts } from './address/published-port-validation.ts';
 
 /** How an agent has chosen its addresses. It reports this as `DebugConfig.AddressDetection`. */
@@ -15,6 +16,7 @@ export interface RunningAgent {
   readonly address: string;
   /** The ports on which it listens. */
   readonly ports: AgentPorts;
+  readonly listeners: readonly ApiListener[];
   /** It is false if the registrator is disabled, as on a server that has no Docker socket. */
   readonly usesDocker: boolean;
   /** Undefined for Consul and for releases before 0.4.0. */
@@ -28,6 +30,9 @@ export interface AgentSelfBody {
     readonly SerfPortLAN?: number;
     readonly SerfPortWAN?: number;
     readonly ServerPort?: number;
+    readonly HTTPAddrs?: readonly string[] | null;
+    readonly HTTPSAddrs?: readonly string[] | null;
+    readonly DNSAddrs?: readonly string[] | null;
     readonly Registrator?: { readonly enabled?: boolean | 'auto' };
     readonly AddressDetection?: AddressDetection;
   };
@@ -51,6 +56,11 @@ export function runningAgentOf(self: AgentSelfBody | null): RunningAgent | undef
       serfWan: isServer ? (config.SerfPortWAN ?? defaultAgentPorts.serfWan) : 0,
       server: isServer ? (config.ServerPort ?? defaultAgentPorts.server) : 0,
     },
+    listeners: [
+      apiListenerOf('http', config.HTTPAddrs ?? []),
+      apiListenerOf('https', config.HTTPSAddrs ?? []),
+      apiListenerOf('dns', config.DNSAddrs ?? []),
+    ],
     usesDocker: config.Registrator?.enabled !== false,
     detection: config.AddressDetection,
   };

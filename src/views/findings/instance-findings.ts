@@ -8,7 +8,7 @@ import type {
   NodeService,
   ReportedContainer,
 } from '../../base/model/index.ts';
-import { quoteOutput } from '../check-text.ts';
+import { adviceOf, networkCheckTypes, quoteOutput } from '../check-text.ts';
 import { asSentence, formatList } from '../format.ts';
 import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from '../maintenance-notes.ts';
@@ -132,6 +132,7 @@ function checkFinding(
   const since = change?.kind === 'turned' && hasPassed ? `, which changed ${ago(change.at, nowMs)}` : '';
   const output = asSentence(quoteOutput(check));
   const what = check.Status === 'critical' ? 'fails' : 'has a warning from';
+  const advice = adviceOf(check);
   const remedy =
     container === undefined
       ? { remedy: 'For the complete output, run:', command: `portolan ps ${shellQuote(service.Service)}` }
@@ -143,12 +144,10 @@ function checkFinding(
       ...common,
       code: 'check_failing',
       cause: isPending ? `${subject} has no result yet from ${name}.` : `${subject} ${what} ${name}${since}: ${output}`,
-      ...remedy,
+      ...(advice === undefined ? remedy : { remedy: advice }),
     },
   };
 }
-
-const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);
 
 function containerRemedy(
   node: string,

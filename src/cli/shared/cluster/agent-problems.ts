@@ -12,6 +12,7 @@ import {
   type VirtualAddressesView,
 } from '../../../base/model/index.ts';
 import { type DisplayedProblem, leaderlessProblem } from '../../../views/index.ts';
+import { closedConnectionAdvice } from './closed-connection.ts';
 import { missingVotersProblem } from './missing-voters.ts';
 
 /**
@@ -114,6 +115,8 @@ export async function examineAgent(agent: AgentClient): Promise<AgentFindings> {
 /** Returns the advice for an agent whose state is not `read`. */
 export function fixForReadError({ state, error, problems }: AgentFindings): string {
   if (state === 'unreachable') {
+    const advice = closedConnectionAdvice(error?.message ?? '');
+    if (advice !== undefined) return `${advice} Otherwise, read its log.`;
     return 'start the agent, or read why it has stopped: "docker compose logs portolan" or "journalctl -u portolan". For another address, use -http-addr';
   }
   const lacksLeader = problems.some(isLeaderless);

@@ -47,5 +47,7 @@ export function dialErrorText(error: unknown, target: string): string {
   if (text !== undefined && address !== undefined) return `dial tcp ${hostPort(address, port ?? 0)}: ${text}`;
   if (text !== undefined) return `dial tcp ${target}: ${text}`;
   if (code === 'ECONNRESET') return message === 'socket hang up' ? 'EOF' : 'read: connection reset by peer';
+  if (/wrong version number|packet length too long/i.test(message))
+    return 'tls: first record does not look like a TLS handshake';
   return certificateTexts[code] ?? message;
 }

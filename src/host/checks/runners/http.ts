@@ -26,8 +26,8 @@ import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options
 
 export const userAgentDefault = 'Consul Health Check';
 const redirectsMax = 10;
-/** The length at which the origin of a redirect is cut in the output, in characters. A DNS name has at most 253. */
-const originLengthMax = 300;
+/** The length at which the target of a redirect is cut in the output, in characters. A DNS name has at most 253. */
+const targetLengthMax = 300;
 /**
  * Reading stops after this many bytes of the decompressed body, so that an endless response does not occupy the CPU.
  */
@@ -60,7 +60,11 @@ export interface HttpCheckOptions {
  */
 interface Run {
   request?: ClientRequest;
+  /** The `host:port` of that request. */
+  address?: string;
   isEnded: boolean;
+  /** The target of the last redirect that was followed, without its credentials, parameters and query. */
+  redirectedTo?: string;
   /** The origin of a redirect that `staysOnTarget` has stopped. */
   stoppedAt?: string;
 }
@@ -68,9 +72,9 @@ interface Run {
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
   const { method } = options;
   const url = redactUrlAndQuery(options.url);
-  const failure = (reason: string): CheckResult => ({
+  const failure = (reason: string, run: Run): CheckResult => ({
     status: 'critical',
-    output: `${method.slice(0, 1)}${method.slice(1).toLowerCase()} ${JSON.stringify(url)}: ${reason}`,
+    output: `${method.slice(0, 1)}${method.slice(1).toLowerCase()} ${JSON.stringify(url)}: ${reason}${redirectNote(run)}`,
   });
   return {
     run(report, signal) {
@@ -80,7 +84,9 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
       // Once the headers have arrived, the status code determines the check's status, even if the body times out.
       const result = (): CheckResult => {
         if (response === undefined) {
-          return failure('context deadline exceeded (Client.Timeout exceeded while awaiting headers)');
+          // This tells a blocked connection from a slow program.
+          const dial = run.request?.socket?.connecting === true ? `: dial tcp ${run.address}: i/o timeout` : '';
+          return failure(`context deadline exceeded (Client.Timeout exceeded while awaiting headers)${dial}`, run);
         }
         const { statusCode = 0, statusMessage = '' } = response;
         const summary = `HTTP ${method} ${url}: ${statusCode} ${statusMessage}`;
@@ -88,10 +94,8 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
           return { status: 'passing', output: `${summary} (the redirect to ${run.stoppedAt} was not followed)` };
         }
         const body = tailText(tail.bytes(), tail.bytesTotal);
-        return {
-          status: statusOf(statusCode),
-          output: `${summary} Output: ${body}`,
-        };
+        const status = statusOf(statusCode);
+        return { status, output: `${summary}${status === 'passing' ? '' : redirectNote(run)} Output: ${body}` };
       };
       return runProbe({ ...options, onTimeout: result, report, signal }, (end) => {
         const exchange = async (): Promise<void> => {
@@ -100,7 +104,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
         };
         exchange().then(
           () => end(result()),
-          (error: Error) => end(failure(error.message)),
+          (error: Error) => end(failure(error.message, run)),
         );
         return () => {
           run.isEnded = true;
@@ -110,6 +114,9 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
     },
   };
 }
+
+const redirectNote = ({ redirectedTo }: Run): string =>
+  redirectedTo === undefined ? '' : ` (after a redirect to ${redirectedTo})`;
 
 function statusOf(code: number): CheckStatus {
   if (code >= 200 && code <= 299) return 'passing';
@@ -128,9 +135,10 @@ async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promis
     response.destroy();
     const next = new URL(location, url);
     if (options.staysOnTarget === true && !isSameTarget(next, first)) {
-      run.stoppedAt = `${next.protocol}//${next.host}`.slice(0, originLengthMax);
+      run.stoppedAt = `${next.protocol}//${next.host}`.slice(0, targetLengthMax);
       return response;
     }
+    run.redirectedTo = `${next.protocol}//${next.host}${next.pathname.split(';')[0]}`.slice(0, targetLengthMax);
     url = parseUrl(next.href);
     if (code < 307) {
       method = method === 'HEAD' ? 'HEAD' : 'GET';
@@ -168,6 +176,7 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
     };
     const request = secure ? requestOverTls(target, host, options) : requestOverTcp(target, host, port);
     run.request = request;
+    run.address = hostPort(host, port);
     const onClose = (): void => reject(new Error('EOF'));
     request.once('close', onClose).once('response', (response) => {
       request.off('close', onClose);

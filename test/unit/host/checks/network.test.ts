@@ -169,7 +169,7 @@ describe('an HTTP check', () => {
     expect(seen.map(({ method, body }) => `${method} ${body}`).slice(0, 2)).toEqual(['POST x', 'GET ']);
     expect(await once(http(`${base}/11`))).toEqual({
       status: 'critical',
-      output: `Get "${base}/11": stopped after 10 redirects`,
+      output: `Get "${base}/11": stopped after 10 redirects (after a redirect to ${base}/0)`,
     });
   });
 
@@ -205,6 +205,24 @@ describe('an HTTP check', () => {
       ['a', 'b', 'c', 'shop.test'],
       [undefined, undefined, undefined, `127.0.0.1:${other.port}`],
     ]);
+  });
+
+  test('a failure after a redirect names its target, without the query', async () => {
+    let location = '';
+    const { port } = await serve(({ url }, response) => {
+      response.writeHead(url === '/' ? 302 : 401, { location }).end();
+    });
+    for (const [target, error] of [
+      [`https://127.0.0.1:${port}/health`, 'tls: first record does not look like a TLS handshake'],
+      [`http://127.0.0.1:${port}/login`, '401 Unauthorized'],
+      [`http://127.0.0.1:${await closedPort()}/`, 'connection refused'],
+    ]) {
+      location = `${target}?key=secret`;
+      expect(await once(http(`http://127.0.0.1:${port}/`))).toEqual({
+        status: 'critical',
+        output: expect.stringContaining(`${error} (after a redirect to ${target})`),
+      });
+    }
   });
 
   test('an HTTP check does not send the Authorization header after a redirect to another host', async () => {

@@ -1,0 +1,46 @@
+/** Adds the usual cause to a check that cannot connect because the agent runs in a container on a bridge. */
+import { checkAdvicePrefix, isLoopback, isUnspecified, splitHostPort } from '../../base/lib/index.ts';
+import type { CheckDefinition } from '../../base/model/index.ts';
+import type { CheckRunner } from './runner.ts';
+
+export interface BridgeNetwork {
+  /** Returns the addresses at which the agent reaches its host. */
+  readonly hostAddresses: () => readonly (string | undefined)[];
+}
+
+/** The names that Docker and Podman give the host. */
+const hostNames = ['host.docker.internal', 'host.containers.internal'];
+
+const refusedError = /connection refused|ECONNREFUSED/;
+/** A firewall drops the packets, as ufw does, or responds with an ICMP error, as firewalld does. */
+const blockedError = /dial tcp \S+: (?:i\/o timeout|connect: (?:connection timed out|no route to host))|EHOSTUNREACH/;
+/** The check has reached its own target, so the rest of the output is about something else. */
+const responseOutput = /^HTTP | \(after a redirect to /;
+
+export function withBridgeAdvice(runner: CheckRunner, definition: CheckDefinition, bridge: BridgeNetwork): CheckRunner {
+  const host = targetHostOf(definition);
+  if (host === undefined) return runner;
+  return {
+    ...runner,
+    run: (report, signal) =>
+      runner.run((result) => {
+        const advice = result.status === 'critical' ? adviceFor(host, result.output, bridge) : undefined;
+        report(advice === undefined ? result : { ...result, output: `${result.output}${checkAdvicePrefix}${advice}` });
+      }, signal),
+  };
+}
+
+function targetHostOf({ http, tcp, udp, h2ping, grpc }: CheckDefinition): string | undefined {
+  if (http) return URL.canParse(http) ? new URL(http).hostname.replaceAll(/[[\]]/g, '') : undefined;
+  const address = splitHostPort(tcp || udp || h2ping || grpc?.split('/')[0] || '');
+  return address && (address.host || 'localhost');
+}
+
+function adviceFor(host: string, output: string, { hostAddresses }: BridgeNetwork): string | undefined {
+  if (responseOutput.test(output)) return undefined;
+  if (refusedError.test(output) && (host === 'localhost' || isLoopback(host) || isUnspecified(host)))
+    return `The agent runs on a bridge, so ${host} is its own container. If the program runs elsewhere, give the check the address of its container or host.`;
+  if (blockedError.test(output) && [...hostNames, ...hostAddresses()].includes(host))
+    return `The agent cannot connect from its bridge to the host at ${host}. Check that the host's firewall, such as ufw or firewalld, accepts connections from that bridge.`;
+  return undefined;
+}
