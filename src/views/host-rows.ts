@@ -147,6 +147,11 @@ export function hostView(input: {
     }
     return { own, startedMs: startedMs ?? 0 };
   });
+  // A full report can have a worker only in `deployed`.
+  const listed = new Set(containers.map(({ id }) => id));
+  deployed.push(
+    ...(input.deployed ?? []).filter(({ id, registeredAs }) => !listed.has(id) && registeredAs.length === 0),
+  );
   const withoutContainer = services
     .filter(({ ID, Kind }) => !known.has(ID) && !Kind)
     .map((service): { own: HostRow[]; startedMs: number } => {

@@ -41,7 +41,10 @@ export {
   isAboutCalls,
   servicesWithFailedCalls,
 } from './availability.ts';
-export { checkTypeName, summarizeOutput } from './check-text.ts';
+export { failingContainers } from './failing-containers.ts';
+export { describeIncompleteReports } from './incomplete-reports.ts';
+export { readChangedReports } from './report-reader.ts';
+export { adviceOf, checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
 export { exitFindings, misconfigurationFinding } from './findings/container-findings.ts';
 export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';

@@ -1,8 +1,9 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
-import { isBroken, portolanVersionTag } from '../base/lib/index.ts';
+import { portolanVersionTag } from '../base/lib/index.ts';
 import type { HealthCheck, Member, MemberStatus, NodeSummary, ReceivedHostReport } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import { type FailingChecks, type FailingInstance, groupBy } from './failing-checks.ts';
+import { failingContainers } from './failing-containers.ts';
 import { count, formatList } from './format.ts';
 import { bySeverity, type State } from './health-states.ts';
 import { type DisplayedHealth, healthOf, isNodeDown, sortChecks } from './instance-health.ts';
@@ -72,7 +73,7 @@ export function nodeRows(input: {
       isInCatalog: node !== undefined,
       status: hasLeft ? leftStatus : isRevoked ? revokedStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
       serviceHealth:
-        deployedHealthOf(reportOf.get(name)) ??
+        containerHealthOf(reportOf.get(name), failures.get(name) ?? []) ??
         serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft || isRevoked),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };
@@ -125,11 +126,22 @@ function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): Disp
   return { ...health, label: `node check ${health.label}`, line: `${worst.Name}: ${summarizeOutput(worst)}` };
 }
 
-/** The catalog lacks workers and crashed containers. Returns undefined if no deployed container fails. */
-function deployedHealthOf(report: ReceivedHostReport | undefined): DisplayedHealth | undefined {
-  const names = (report?.deployed ?? []).filter(isBroken).map(({ name }) => name);
-  if (report?.status !== 'alive' || names.length === 0) return undefined;
-  return { state: 'critical', label: `${count(names.length, 'deployed container')} failing`, line: formatList(names) };
+/** The catalog lacks workers and crashed containers. Returns undefined if no container is known to fail. */
+function containerHealthOf(
+  report: ReceivedHostReport | undefined,
+  failures: readonly FailingInstance[],
+): DisplayedHealth | undefined {
+  const containers = report?.status === 'alive' ? failingContainers(report) : [];
+  if (containers.length === 0) return undefined;
+  // These have no container, or their agent assesses only deployed ones.
+  const counted = new Set(containers.flatMap(({ registeredAs }) => registeredAs));
+  const others = failures.filter(({ state, service }) => state === 'critical' && !counted.has(service));
+  const ofOthers = others.length === 0 ? '' : ` and ${count(others.length, 'instance')}`;
+  return {
+    state: 'critical',
+    label: `${count(containers.length, 'container')}${ofOthers} failing`,
+    line: formatList([...containers.map(({ name }) => name), ...others.map(({ service }) => service)]),
+  };
 }
 
 function serviceHealthOf(instances: number, failures: readonly FailingInstance[], isDown: boolean): DisplayedHealth {

@@ -30,6 +30,8 @@ describe.skipIf(browserSkipReason() !== undefined)('the first page with 50 appli
     }
     run('shop', 'web', 'web:1.5', [80], 2);
     run('shop', 'mailer', 'web:1.4', []);
+    const labels = { SERVICE_NAME: 'cache', SERVICE_TAGS: 'primary' };
+    host.engine.run({ name: 'cache', image: 'redis:7', labels, ports: { 6379: port++ } });
     await host.settle();
     host.engine.exit('shop-mailer-1', 3);
     browser = await openBrowser();
@@ -50,6 +52,18 @@ describe.skipIf(browserSkipReason() !== undefined)('the first page with 50 appli
     await rowOf('mailer').getByText('shop-mailer-1 crashed').waitFor();
     expect(await page.getByRole('table').getByRole('heading').first().textContent()).toBe('shop');
     expect(await rowOf('web').first().textContent()).toContain('2 images: web:1.4, web:1.5');
+  });
+
+  test('a service that was not deployed keeps its host and image after a poll without changes', async () => {
+    const response = await page.waitForResponse(
+      async (each) => each.url().includes('/ui/hosts') && (await each.text()).includes('"unchanged"'),
+      { timeout: 60_000 },
+    );
+    const { hosts, unchanged } = await response.json();
+    expect(hosts).toEqual([]);
+    await page.getByLabel('Filter services').fill('redis');
+    await rowOf('cache').getByText('redis:7 · primary').waitFor();
+    expect(await rowOf('cache').textContent()).toContain(unchanged[0].node);
   });
 
   test('a service with two ports is one row, which leads to both', async () => {

@@ -120,6 +120,10 @@ export interface HostReportsView {
   /** False if the servers do not store reports, as with Consul and earlier Portolan versions. */
   readonly isSupported: boolean;
   readonly hosts: readonly ReceivedHostReport[];
+  /** The value of `?since=` for the next request. Only a response to `?problems` has it, and none up to version 0.6.0. */
+  readonly cursor?: string;
+  /** The hosts that are missing from `hosts`, because their reports have not changed since the request's cursor. */
+  readonly unchanged?: readonly Pick<ReceivedHostReport, 'node' | 'status' | 'ageMs'>[];
 }
 
 export interface HostReportsRequest extends DCRequest {
@@ -129,14 +133,22 @@ export interface HostReportsRequest extends DCRequest {
   readonly Name: string;
   /** Leaves out the changes, and the containers and exits that need no attention. `deployed` stays complete. */
   readonly OnlyProblems: boolean;
+  /** With `OnlyProblems`, adds the containers outside `deployed` that have services or a fault, without their details. */
+  readonly WithContainers?: boolean;
+  /** The `Cursor` of an earlier reply to the same selection. That of another server or process is ignored. */
+  readonly Since?: string;
   /** The `NextOffset` of the previous reply, or 0. */
   readonly Offset: number;
 }
 
-export interface StoredHostReport {
+/** What can change without a new report. */
+export interface HostReportState {
   readonly Node: string;
   readonly Status: ReportingStatus;
   readonly AgeMs: number;
+}
+
+export interface StoredHostReport extends HostReportState {
   readonly Report: HostReport;
   readonly Decisions: Uint8Array | null;
 }
@@ -161,6 +173,9 @@ export interface HostReportCalls {
     request: HostReportsRequest;
     reply: {
       readonly Reports: readonly StoredHostReport[];
+      /** The hosts whose reports are left out because of `Since`. */
+      readonly Unchanged?: readonly HostReportState[];
+      readonly Cursor?: string;
       /** The offset of the next page, or 0 after the last page. */
       readonly NextOffset: number;
       readonly ResultsFilteredByACLs?: boolean;
@@ -182,7 +197,10 @@ export function reportAbout<R extends HostReport>(report: R, name: string): R {
   const serviceIds = new Set(containers.flatMap(({ services }) => services.map(({ id }) => id)));
   const changes = report.changes.filter(({ service, serviceId }) => serviceIds.has(serviceId) || matches(service));
   const ids = new Set(containers.map(({ id }) => id));
-  const deployed = report.deployed?.filter((each) => ids.has(each.id) || matches(deployedNameOf(each)));
+  // A full report can have a container only in `deployed`.
+  const deployed = report.deployed?.filter(
+    (each) => ids.has(each.id) || [each.name, each.service, deployedNameOf(each)].some(matches),
+  );
   return { ...report, containers, exits, changes, ...(deployed && { deployed }) };
 }
 

@@ -29,7 +29,7 @@ import {
   toJsonRow,
   warningsOfIgnored,
 } from '../host-view/index.ts';
-import type { Cluster, ClusterNode } from './fetch-cluster.ts';
+import type { Cluster, ClusterNode, NamedCluster } from './fetch-cluster.ts';
 
 /** The maximum width of wrapped text, in cells. */
 const textWidthMax = 100;
@@ -70,6 +70,7 @@ interface HostJson {
   readonly state: 'up' | 'down' | 'unknown' | 'revoked';
   readonly reportAgeMs: number | null;
   readonly rows: readonly object[];
+  readonly omittedContainers?: number;
   readonly exits: ReceivedHostReport['exits'] | null;
   readonly deployed?: ReceivedHostReport['deployed'];
   readonly problems: ReceivedHostReport['problems'] | null;
@@ -82,6 +83,7 @@ export function clusterJson(cluster: Cluster): readonly HostJson[] {
     state: isRevoked(node) ? 'revoked' : isDown ? 'down' : report === undefined ? 'unknown' : 'up',
     reportAgeMs: report?.ageMs ?? null,
     rows: view.rows.map((row) => ({ node: node.Node, ...toJsonRow(row) })),
+    ...(report?.omittedContainers && { omittedContainers: report.omittedContainers }),
     exits: report?.exits ?? null,
     ...(report?.deployed?.length && { deployed: report.deployed }),
     problems: report?.problems ?? null,
@@ -104,7 +106,9 @@ function heading(host: ClusterHost): Line {
   ];
 }
 
-const gapLines = ({ reportsGap }: Cluster): Line[] => (reportsGap === '' ? [] : [[styled(reportsGap, 'warning')]]);
+function gapLines({ reportsGap, uncertainty = '' }: Cluster & Partial<NamedCluster>): Line[] {
+  return [...new Set([reportsGap, uncertainty])].filter((text) => text !== '').map((text) => [styled(text, 'warning')]);
+}
 
 /** Renders each host with its problems, its failed containers and its table. */
 export function clusterPage(cluster: Cluster, options: RenderOptions): readonly Line[] {
@@ -147,10 +151,9 @@ export function namePage(
       ]);
       const title: Line = [styled(`On ${node.Node}`, 'strong'), styled(` (${sourceOf(host)})`, 'dim')];
       const [first = [], ...others] = details;
-      return [
-        [title, ...findingParagraphs(report ? withoutRow(name, report, view, nowMs) : [], width), ...first],
-        ...others,
-      ];
+      const findings = report ? withoutRow(name, report, view, nowMs) : [];
+      const workers = host.isDown ? [] : deployedParagraph(view, width);
+      return [[title, ...findingParagraphs(findings, width), ...workers, ...first], ...others];
     });
   const more = cluster.nodes.length - nodes.length;
   const rest = more > 0 ? [[[styled(`Add -cluster to list ${count(more, 'more host')}.`)]]] : [];

@@ -9,13 +9,15 @@ import {
   type ReceivedHostReport,
   reportAbout,
 } from '../../base/model/index.ts';
-import { checksByService, groupBy, type Instance } from '../../views/index.ts';
+import { checksByService, describeIncompleteReports, groupBy, type Instance } from '../../views/index.ts';
 import { orMissing } from '../host-view/index.ts';
 
 /** The time limit for the reports, in ms. They need a leader, and the commands must stay useful without one. */
 const reportsTimeoutMs = 15_000;
 /** The maximum number of services that are read for one name. A container can have thousands. */
 const servicesMax = 32;
+
+const unsupportedGap = 'The agent or its servers do not support host reports, so only the catalog is shown.';
 
 export type ClusterNode = Pick<NodeInfo, 'Node' | 'Address' | 'Services' | 'Checks'> & Partial<Pick<NodeInfo, 'Meta'>>;
 
@@ -32,6 +34,8 @@ export interface NamedCluster extends Cluster {
   readonly serviceNames: readonly string[];
   /** Whether ACLs have removed services from those names. */
   readonly isFiltered: boolean;
+  /** Why a host may have the name although no report shows it, as a sentence, or "". */
+  readonly uncertainty: string;
   /** The problems of all running agents, including those of hosts that have nothing of this name. */
   readonly problemsByNode: ReadonlyMap<string, ReceivedHostReport['problems']>;
 }
@@ -39,7 +43,7 @@ export interface NamedCluster extends Cluster {
 interface Scope {
   /** Another datacenter. */
   readonly dc?: string | undefined;
-  /** What the local agent shows of its own host. It is used if the servers have no report of that host. */
+  /** What the local agent shows of its own host. It is used if the servers have no complete report of that host. */
   readonly localReport?: ReceivedHostReport | undefined;
 }
 
@@ -92,14 +96,15 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
         readServiceMeta(Service.Meta).shortName?.toLowerCase() === name.toLowerCase(),
     );
   const relevant = reports.filter(
-    ({ node, containers, exits }) =>
-      containers.length + exits.length > 0 || instances.some(({ Node }) => Node.Node === node),
+    ({ node, containers, exits, deployed = [] }) =>
+      containers.length + exits.length + deployed.length > 0 || instances.some(({ Node }) => Node.Node === node),
   );
   return {
     nodes: nodesOf(instances, relevant),
     instances,
     reports: relevant,
     reportsGap,
+    uncertainty: describeIncompleteReports(reports) || (reportsGap === unsupportedGap ? '' : reportsGap),
     serviceNames,
     isFiltered: isFiltered(catalog),
     problemsByNode: new Map(reports.filter(({ status }) => status === 'alive').map((it) => [it.node, it.problems])),
@@ -147,14 +152,15 @@ async function fetchReports(
     hosts: readonly ReceivedHostReport[],
     reportsGap: string,
   ): Pick<Cluster, 'reports' | 'reportsGap'> => {
-    const lacksLocal = localReport !== undefined && !hosts.some(({ node }) => node === localReport.node);
-    return { reports: lacksLocal ? [...hosts, localReport] : hosts, reportsGap };
+    const stored = hosts.find(({ node }) => node === localReport?.node);
+    if (localReport === undefined || stored?.omittedContainers === 0) return { reports: hosts, reportsGap };
+    return { reports: [...hosts.filter((each) => each !== stored), localReport], reportsGap };
   };
   try {
     const response = await orMissing(agent.ok('GET', '/v1/internal/ui/hosts', { query, timeoutMs: reportsTimeoutMs }));
     const view = response && (parseGoJson(response.body) as HostReportsView);
     if (view?.isSupported !== true) {
-      return result([], 'The agent or its servers do not support host reports, so only the catalog is shown.');
+      return result([], unsupportedGap);
     }
     return result(
       view.hosts,

@@ -71,7 +71,7 @@ export const ps = command({
         const notHere = values.cluster === true ? '' : `No such container or service on this host: ${target}. `;
         throw failed(`${notHere}The other hosts cannot be read. ${formatQueryError(error)}`, error);
       });
-      if (listing !== undefined) {
+      if ('lines' in listing) {
         if (json) writeJson(io, listing.json);
         else for (const line of listing.lines) outStyled(toAnsi(line, color));
         // Scripts use the exit code to test whether the name runs on this host.
@@ -83,6 +83,10 @@ export const ps = command({
       }
       if (host.engineErrors.length > 0)
         throw failed(`Cannot look up ${target}. ${printable(host.engineErrors.join(' '))}`);
+      if (listing.uncertainty !== '') {
+        const remedy = 'Run this command on the host that should have it.';
+        throw failed(`Cannot tell whether another host has ${target}. ${printable(listing.uncertainty)}\n${remedy}`);
+      }
       throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
     }
     const lines = target === undefined ? host.view.rows : matchingRows(host, target);

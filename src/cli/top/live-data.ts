@@ -6,6 +6,7 @@ import { type AgentClient, UnexpectedResponseError } from '../../api-client/inde
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../base/interfaces/index.ts';
 import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../base/model/index.ts';
+import { readChangedReports } from '../../views/index.ts';
 import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import type { Cluster } from './listings.ts';
 
@@ -157,9 +158,12 @@ export async function watchCluster(
     agent.json('GET', path, { query, signal, timeoutMs: requestTimeoutMs });
   let catalog: Omit<Cluster, 'reports'> | undefined;
   let reports: readonly ReceivedHostReport[] = [];
+  let view: HostReportsView | undefined;
+  const requestReports = (since: string): Promise<HostReportsView> =>
+    read('/v1/internal/ui/hosts', { problems: true, containers: true, since });
   const pollReports = async (): Promise<number> => {
     // Without the reports, the list only lacks the services that have no instance.
-    const view = await read<HostReportsView>('/v1/internal/ui/hosts', { problems: true }).catch(() => undefined);
+    view = await readChangedReports(view, requestReports).catch(() => undefined);
     reports = view?.hosts ?? [];
     if (catalog !== undefined && !signal.aborted) onCluster({ ...catalog, reports });
     return pollMs;

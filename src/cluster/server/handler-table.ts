@@ -122,7 +122,11 @@ function unguardedHandlers(options: ServerOptions, deps: HandlerTableDeps): Hand
       ask: (request) => dispatch('Internal.KeyringOperation', request),
     }),
     ...internalHandlers(endpoint),
-    ...hostReportHandlers(endpoint, { consensus: log, members: () => options.cluster?.members() ?? [] }),
+    ...hostReportHandlers(endpoint, {
+      consensus: log,
+      members: () => options.cluster?.members() ?? [],
+      random: options.random,
+    }),
     ...replicationHandlers(deps),
     ...(wan && wanHandlers(wan)),
   };

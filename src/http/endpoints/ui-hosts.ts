@@ -19,8 +19,12 @@ async function readReports(api: EndpointContext, request: ApiRequest): Promise<H
     Node: request.query.get('node'),
     Name: request.query.get('name'),
     OnlyProblems: request.query.has('problems'),
+    WithContainers: request.query.has('containers'),
+    Since: request.query.get('since'),
   };
   const hosts: ReceivedHostReport[] = [];
+  const unchanged: NonNullable<HostReportsView['unchanged']>[number][] = [];
+  let cursor: string | undefined;
   let isFiltered = false;
   try {
     for (let Offset = 0; ;) {
@@ -34,6 +38,10 @@ async function readReports(api: EndpointContext, request: ApiRequest): Promise<H
           containers: withDecisions(Report.containers, Decisions),
         });
       }
+      for (const { Node, Status, AgeMs } of page.Unchanged ?? [])
+        unchanged.push({ node: Node, status: Status, ageMs: AgeMs });
+      // The cursor of a later page would skip a report of this one that changes in the meantime.
+      if (Offset === 0) cursor = page.Cursor;
       isFiltered ||= page.ResultsFilteredByACLs === true;
       if (page.NextOffset <= Offset) break;
       Offset = page.NextOffset;
@@ -43,6 +51,7 @@ async function readReports(api: EndpointContext, request: ApiRequest): Promise<H
     return json(request, { isSupported: false, hosts: [] } satisfies HostReportsView);
   }
   hosts.sort((a, b) => (a.node < b.node ? -1 : 1));
-  const body = fieldsBody({ isSupported: true, hosts: uncachedList(hosts, (host) => host) }, request);
+  const changes = { ...(cursor && { cursor }), ...(unchanged.length > 0 && { unchanged }) };
+  const body = fieldsBody({ isSupported: true, hosts: uncachedList(hosts, (host) => host), ...changes }, request);
   return await jsonBody(body, isFiltered ? [filteredByAclsHeader] : []);
 }

@@ -1,8 +1,9 @@
 /** Reads the reports in which the agents describe their containers. Pages work without them, from the catalog alone. */
 import { useEffect } from 'preact/hooks';
 import type { HostReportsView, ReceivedHostReport } from '../../base/model/index.ts';
+import { describeIncompleteReports, readChangedReports } from '../../views/index.ts';
 import { inDatacenter } from '../router.ts';
-import { isLeaderless, useLive, usePolled } from './live-query.ts';
+import { isLeaderless, type Reader, useLive, usePolled } from './live-query.ts';
 
 /** How long after a change in the catalog the reports are read again, in ms. An agent's report follows within it. */
 const reportDelayMs = 2_000;
@@ -11,9 +12,15 @@ const noReports: readonly ReceivedHostReport[] = [];
 export interface HostReports {
   readonly reports: readonly ReceivedHostReport[];
   readonly isLoading: boolean;
-  /** Why reports may be missing in general, as a sentence, or "". */
+  /** Why reports may be missing or incomplete, as a sentence, or "". */
   readonly gap: string;
 }
+
+const readOverview: Reader<HostReportsView> = (request, previous) =>
+  readChangedReports(
+    previous,
+    async (since) => JSON.parse(await request({ containers: '', since })) as HostReportsView,
+  );
 
 /**
  * @param selection A parameter of `/v1/internal/ui/hosts`, or undefined to send no request.
@@ -24,7 +31,7 @@ export function useHostReports(
   catalogData: unknown,
 ): HostReports {
   const path = selection && inDatacenter(`/v1/internal/ui/hosts?${selection[0]}=${encodeURIComponent(selection[1])}`);
-  const live = usePolled<HostReportsView>(path);
+  const live = usePolled<HostReportsView>(path, selection?.[0] === 'problems' ? readOverview : undefined);
   const { data, error, stale, isFiltered } = live;
   useEffect(() => {
     const timer = setTimeout(() => live.refresh(), reportDelayMs);
@@ -41,6 +48,6 @@ export function useHostReports(
   return {
     reports: (hasFailed ? undefined : data?.hosts) ?? noReports,
     isLoading: path !== undefined && data === undefined && !hasFailed,
-    gap: gaps.find((text) => text !== false) ?? '',
+    gap: gaps.find((text) => text !== false) ?? describeIncompleteReports(data?.hosts ?? []),
   };
 }

@@ -70,18 +70,27 @@ const connectionLoss = signal<Staleness | undefined>(undefined);
 /** Whether the agent reports that the cluster has no leader. */
 export const isLeaderless = signal(false);
 
+/**
+ * Produces the data of a query. It calls `request` at least once, which adds parameters to the query's path and returns
+ * the body of the response.
+ */
+export type Reader<T> = (
+  request: (parameters?: Readonly<Record<string, string>>) => Promise<string>,
+  previous: T | undefined,
+) => Promise<T>;
+
 class LiveQuery {
   readonly live: Signal<Live<unknown>> = signal({});
   readonly #path: string;
-  readonly #parse: (text: string) => unknown;
+  readonly #reader: Reader<unknown>;
   readonly #isPolled: boolean;
   #subscribers = 0;
   #run: AbortController | undefined;
   #wake: () => void = () => undefined;
 
-  constructor(path: string, parse: (text: string) => unknown, isPolled: boolean) {
+  constructor(path: string, reader: Reader<unknown>, isPolled: boolean) {
     this.#path = path;
-    this.#parse = parse;
+    this.#reader = reader;
     this.#isPolled = isPolled;
   }
 
@@ -144,11 +153,9 @@ class LiveQuery {
     while (!abort.aborted) {
       let pauseMs = minDelayMs;
       try {
-        const response = await this.#request(index, needsStaleRead || isLeaderless.peek(), abort);
+        const { response, ...result } = await this.#read(index, needsStaleRead || isLeaderless.peek(), abort);
         if (abort.aborted) return;
         const stale = response.isLeaderless ? this.#staleness('leader') : undefined;
-        const result =
-          response.notFound === undefined ? { data: this.#parse(response.text) } : { error: response.notFound };
         this.live.value = { ...result, isFiltered: response.isFiltered, stale };
         reportConnected();
         retryMs = retryFirstMs;
@@ -188,20 +195,28 @@ class LiveQuery {
    * Sends one query. A 404 response is returned instead of thrown, because its index header lets the next query block
    * until the missing key or folder is created.
    */
-  async #request(
+  async #read(
     index: number,
     isStaleRead: boolean,
     abort: AbortSignal,
-  ): Promise<ApiResponse & { readonly notFound?: ApiError }> {
+  ): Promise<Pick<Live<unknown>, 'data' | 'error'> & { readonly response: ApiResponse }> {
     // The `/v1/agent/` endpoints work without a leader, so they do not need the `stale` parameter.
     const path = isStaleRead && !this.#path.startsWith('/v1/agent/') ? withQuery(this.#path, 'stale', '') : this.#path;
-    const blocking = withQuery(withQuery(path, 'index', index), 'wait', `${waitS}s`);
+    const blocking = index === 0 ? {} : { index, wait: `${waitS}s` };
+    const timeoutMs = requestTimeoutMs + (index === 0 ? 0 : waitS * 1_000);
+    let response!: ApiResponse;
+    const request = async (parameters: Readonly<Record<string, string>> = {}): Promise<string> => {
+      let url = path;
+      for (const [name, value] of Object.entries({ ...parameters, ...blocking })) url = withQuery(url, name, value);
+      response = await apiRequest(url, { signal: abort, timeoutMs });
+      return response.text;
+    };
     try {
-      if (index === 0) return await apiRequest(path, { signal: abort });
-      return await apiRequest(blocking, { signal: abort, timeoutMs: waitS * 1_000 + requestTimeoutMs });
+      const data = await this.#reader(request, this.live.peek().data);
+      return { response, data };
     } catch (error) {
       if (!(error instanceof ApiError) || error.status !== 404 || error.response === undefined) throw error;
-      return { ...error.response, notFound: error };
+      return { response: error.response, error };
     }
   }
 
@@ -227,9 +242,9 @@ const queries = new Map<string, LiveQuery>();
 
 const queryKey = (path: string, isPolled: boolean): string => `${isPolled ? 'poll' : 'watch'} ${path}`;
 
-function queryFor(path: string, parse: (text: string) => unknown, isPolled: boolean): LiveQuery {
+function queryFor(path: string, reader: Reader<unknown>, isPolled: boolean): LiveQuery {
   const key = queryKey(path, isPolled);
-  const query = queries.get(key) ?? new LiveQuery(path, parse, isPolled);
+  const query = queries.get(key) ?? new LiveQuery(path, reader, isPolled);
   cacheQuery(queries, key, query);
   return query;
 }
@@ -263,8 +278,8 @@ export function reportLeaderless(value: boolean): void {
 
 type LiveResult<T> = Live<T> & { refresh(): void; readonly refetch: () => void };
 
-function useQuery<T>(path: string | undefined, parse: (text: string) => unknown, isPolled: boolean): LiveResult<T> {
-  const query = useMemo(() => (path ? queryFor(path, parse, isPolled) : undefined), [path]);
+function useQuery<T>(path: string | undefined, reader: Reader<unknown>, isPolled: boolean): LiveResult<T> {
+  const query = useMemo(() => (path ? queryFor(path, reader, isPolled) : undefined), [path]);
   useEffect(() => query?.subscribe(), [query]);
   const live = query?.live.value as Live<T> | undefined;
   return {
@@ -277,15 +292,18 @@ function useQuery<T>(path: string | undefined, parse: (text: string) => unknown,
 
 /** Returns the current response and re-renders the component for each new one. Without a path, no request is sent. */
 export function useLive<T>(path: string | undefined, parse: (text: string) => unknown = JSON.parse): LiveResult<T> {
-  return useQuery(path, parse, false);
+  return useQuery(path, async (request) => parse(await request()), false);
 }
 
 /**
  * Like {@link useLive}, but without blocking queries. It is meant for secondary data, because each blocking query
  * occupies one of the six connections that a browser opens per host.
  */
-export function usePolled<T>(path: string | undefined): LiveResult<T> {
-  return useQuery(path, JSON.parse, true);
+export function usePolled<T>(
+  path: string | undefined,
+  reader: Reader<T> = async (request) => JSON.parse(await request()) as T,
+): LiveResult<T> {
+  return useQuery(path, reader as Reader<unknown>, true);
 }
 
 /** Refreshes the queries for `path`, for example after a write from this page. */

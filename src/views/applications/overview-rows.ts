@@ -2,11 +2,12 @@
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { type Availability, availabilityOf } from '../availability.ts';
 import { groupBy } from '../failing-checks.ts';
-import { formatList, shortImage } from '../format.ts';
+import { shortImage } from '../format.ts';
 import { bySeverity, isHealthy, type State } from '../health-states.ts';
 import type { ServiceRow } from '../service-rows.ts';
 import { describeImage } from './application-row.ts';
 import { type DeployedService, deployedServicesOf, type Replica } from './deployed-services.ts';
+import { describeHosts, withPlacement } from './placement.ts';
 
 /** The label of a service whose containers were all stopped on purpose. */
 export const stoppedLabel = 'stopped';
@@ -16,9 +17,9 @@ export interface OverviewRow extends ServiceRow {
   readonly deployed?: DeployedService & {
     /** Its services in the catalog, of which each port has one. */
     readonly catalogNames: readonly string[];
-    /** Several images mean that its containers run different versions. */
-    readonly images: readonly string[];
   };
+  /** Several images mean that its containers run different versions. */
+  readonly images: readonly string[];
 }
 
 /** Returns the rows of each application together. Those with a problem come first, and then those with mixed versions. */
@@ -46,19 +47,18 @@ export function overviewRows(
   const others = catalog.filter(
     ({ name, instances }) => !covered.has(name) && (instances > 0 || !formerNames.has(name)),
   );
-  const rows: readonly OverviewRow[] = [...ofApplications, ...others];
+  const rows: readonly OverviewRow[] = [...ofApplications, ...withPlacement(others, reports)];
   return [...groupBy(rows, ({ deployed }) => deployed?.project ?? '').values()]
     .map((group) => group.toSorted((a, b) => bySeverity(a.state, b.state)))
     .sort((a, b) => bySeverity(a[0]!.state, b[0]!.state) || Number(b.some(isMixed)) - Number(a.some(isMixed)))
     .flat();
 }
 
-const isMixed = ({ deployed }: OverviewRow): boolean => deployed !== undefined && deployed.images.length > 1;
+const isMixed = ({ deployed, images }: OverviewRow): boolean => deployed !== undefined && images.length > 1;
 
 function rowOf(service: DeployedService, found: readonly ServiceRow[]): Required<OverviewRow> {
   const { name, replicas } = service;
   const ports = found.filter(({ instances }) => instances > 0);
-  const hosts = [...groupBy(replicas, ({ report }) => report.node)];
   const { state, label, detail, line } = healthOf(replicas, ports);
   return {
     state,
@@ -68,8 +68,9 @@ function rowOf(service: DeployedService, found: readonly ServiceRow[]): Required
     name: ports.length === 1 ? ports[0]!.name : name,
     tags: [...new Set(ports.flatMap(({ tags }) => tags))],
     instances: replicas.length,
-    placement: formatList(hosts.map(([host, { length }]) => (length > 1 ? `${host} ×${length}` : host))),
-    deployed: { ...service, catalogNames: ports.map((port) => port.name), images: imagesOf(replicas) },
+    placement: describeHosts(replicas.map(({ report }) => report.node)),
+    deployed: { ...service, catalogNames: ports.map((port) => port.name) },
+    images: imagesOf(replicas),
   };
 }
 

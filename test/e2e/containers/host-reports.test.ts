@@ -1,6 +1,7 @@
 // Tests the report of a client agent on its way to a server with ACLs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HostReportsView } from '../../../src/base/model/index.ts';
+import { readChangedReports } from '../../../src/views/index.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -80,9 +81,40 @@ test('reading a report needs agent:read on its node, and the times of changes ne
   expect(await read(management)).toMatchObject([{ changes: [{ serviceId: 'web' }] }]);
 }, 90_000);
 
+/** Reads through the client agent, so that the reply passes the wire format. */
+const readSince = async (since: string, token = management): Promise<HostReportsView> =>
+  (await host.agent.get(`/v1/internal/ui/hosts?problems&containers&since=${since}`, token)).json as HostReportsView;
+
+test('an unchanged report is not sent again, and a reader with a cursor follows its permissions', async () => {
+  await untilCrashIsReported();
+  const { cursor = '', unchanged } = await waitUntil(
+    'an unchanged report',
+    async () => {
+      const view = await readSince((await readSince('')).cursor!);
+      return view.hosts.length === 0 ? view : undefined;
+    },
+    timeoutMs,
+  );
+  expect(unchanged).toContainEqual({ node: 'worker', status: 'alive', ageMs: expect.any(Number) });
+  const poll = (previous: HostReportsView, token?: string) =>
+    readChangedReports(previous, (since) => readSince(since, token));
+  const imagesOf = ({ hosts }: HostReportsView) =>
+    hosts.flatMap(({ containers }) => containers.map(({ image }) => image));
+
+  const denied = await tokenWith('no-agents', 'node_prefix "" { policy = "read" }');
+  const hidden = await readSince(cursor, denied);
+  expect(JSON.stringify(hidden)).not.toContain('worker');
+  const granted = await poll(hidden);
+  expect(imagesOf(granted)).toContain('acme/app:1');
+  expect(imagesOf(await poll(granted))).toEqual(imagesOf(granted));
+  expect((await poll(granted, denied)).hosts).toEqual([]);
+}, 90_000);
+
 test('the agent sends its report again to a server that has restarted', async () => {
+  const { cursor = '' } = await readSince('');
   await server.restart();
   expect(await untilCrashIsReported()).toMatchObject({ node: 'worker' });
+  expect(await readSince(cursor)).not.toHaveProperty('unchanged');
 }, 120_000);
 
 test("a server asks the worker's agent for the sockets of a service, for a token that may read that agent", async () => {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { drainReason } from '../../../src/base/lib/index.ts';
-import { callMetaKeys, memberStatus } from '../../../src/base/model/index.ts';
+import { callMetaKeys, memberStatus, reportAbout } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
 
 const listener = createServer((socket) => socket.on('error', () => undefined).end('hello'));
@@ -315,4 +315,30 @@ test('the problem of an unreachable agent is shown while its node counts as fail
   const problems = ['address_unreachable', 'memory_low'].map((code) => ({ code, ...texts }));
   const reports = [report('h2', { status: 'failed', problems }), report('h3')];
   expect(await codesOf(['doctor', '-cluster'], [web], reports)).toEqual(['critical address_unreachable']);
+});
+
+test.each([
+  [{ omittedContainers: 213 }, 'The report of h2 (213 containers omitted) is incomplete.'],
+  [{ engineErrors: ['no connection'] }, 'The report of h2 (its containers cannot be listed) is incomplete.'],
+])('a report with %j is named instead of "No such container"', async (fields, sentence) => {
+  const reports = [report('h2', fields), report('h3')];
+  for (const flags of [[], ['-cluster']]) {
+    const { exit, stderr } = await run(['ps', ...flags, 'worker'], [], reports);
+    expect([exit, stderr.split('\n')[0]]).toEqual([2, `Cannot tell whether another host has worker. ${sentence}`]);
+  }
+  expect((await run(['doctor', 'worker'], [], reports)).stdout).toContain(sentence);
+});
+
+test('ps finds a worker that a full report has only among the deployed containers', async () => {
+  const worker = {
+    id: 'a',
+    name: 'shop-worker-1',
+    project: 'shop',
+    service: 'worker',
+    state: 'running',
+    registeredAs: [],
+  };
+  const reports = [reportAbout(report('h2', { omittedContainers: 213, deployed: [worker] }), worker.name)];
+  for (const flags of [[], ['-cluster']])
+    expect((await run(['ps', ...flags, worker.name], [], reports)).stdout).toContain('shop-worker-1 (running)');
 });

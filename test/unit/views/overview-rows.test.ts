@@ -10,7 +10,7 @@ function report(node: string, services: Record<string, Partial<DeployedContainer
     const usual = { image: 'app:1', imageId: 'a1', state: 'running', startedMs: 1, exitCode: 0, registeredAs: [] };
     return { id: name, name: `${name}-1`, project, service, ...usual, ...fields };
   });
-  return { node, status, exits: [], deployed } as unknown as ReceivedHostReport;
+  return { node, status, containers: [], exits: [], deployed } as unknown as ReceivedHostReport;
 }
 
 const inCatalog = (name: string, fields: Partial<ServiceRow> = {}): ServiceRow => {
@@ -54,7 +54,7 @@ test.each([
   [{ imageId: 'b2' }, ['app:1 (a1)', 'app:1 (b2)']],
 ])('a second host with %j gives the images %j', (fields, images) => {
   const rows = overviewRows([], [report('h1', { 'shop-web': {} }), report('h2', { 'shop-web': fields })]);
-  expect(rows).toMatchObject([{ placement: 'h1 and h2', deployed: { images } }]);
+  expect(rows).toMatchObject([{ placement: 'h1 and h2', images }]);
 });
 
 test('a worker on a failed host does not count as healthy', () => {
@@ -73,4 +73,17 @@ test('the list of nodes counts a failing worker', () => {
   const reports = [report('h1', { 'shop-worker': { fault: 'unhealthy' } })];
   const [row] = nodeRows({ nodes, members: undefined, failing: failingChecks([]), leader: '', reports });
   expect(row!.serviceHealth).toMatchObject({ state: 'critical', line: 'shop-worker-1' });
+});
+
+test('a service that was not deployed has images, and hosts if all its instances are reported', () => {
+  const withWeb = (node: string, images: string[], status?: string) => ({
+    ...report(node, {}, status),
+    containers: images.map((image) => ({ image, services: [{ name: 'web' }] })) as never,
+  });
+  const reports = [withWeb('h1', ['web:1', 'web:1']), withWeb('h2', ['web:2']), withWeb('h3', ['web:0'], 'left')];
+  const rowWith = (instances: number) =>
+    overviewRows([inCatalog('web', { instances, placement: 'count' })], reports)[0];
+  expect(rowWith(3)).toMatchObject({ placement: 'h1 ×2 and h2', images: ['web:1', 'web:2'] });
+  expect(rowWith(3)).not.toHaveProperty('deployed');
+  expect(rowWith(4)).toMatchObject({ placement: 'count' });
 });

@@ -6,6 +6,7 @@ import type {
   HostReport,
   HostReportCalls,
   HostReportsRequest,
+  HostReportState,
   ReportedContainer,
   ReportedDecision,
   ReportedService,
@@ -141,19 +142,17 @@ export const hostReportsRequest = record<HostReportsRequest>({
   Node: str,
   Name: str,
   OnlyProblems: bool,
+  WithContainers: optOmitEmpty(bool),
+  Since: optOmitEmpty(str),
   Offset: uint,
 });
 
+const stateFields = { Node: str, Status: text<HostReportState['Status']>(), AgeMs: uint };
+
 export const hostReportsReply = record<HostReportCalls['Internal.HostReports']['reply']>({
-  Reports: fullList(
-    record<StoredHostReport>({
-      Node: str,
-      Status: text<StoredHostReport['Status']>(),
-      AgeMs: uint,
-      Report: hostReport,
-      Decisions: bytes,
-    }),
-  ),
+  Reports: fullList(record<StoredHostReport>({ ...stateFields, Report: hostReport, Decisions: bytes })),
+  Unchanged: optOmitNil(fullList(record<HostReportState>(stateFields))),
+  Cursor: optOmitEmpty(str),
   NextOffset: uint,
   ResultsFilteredByACLs: optOmitEmpty(bool),
 });

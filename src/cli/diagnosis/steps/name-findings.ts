@@ -146,7 +146,9 @@ function unknownNameFinding(trace: CallTrace): Explanation {
   }
   const label = suggestion(called.service, usableNames.map(firstLabelOf));
   const similar = usableNames.find((name) => firstLabelOf(name) === label);
-  const cause = `No service ${cluster.isFiltered ? 'that this token may read ' : ''}is named ${called.service}.`;
+  // A general gap has its own warning.
+  const incomplete = cluster.uncertainty === '' || cluster.reportsGap !== '' ? '' : ` ${cluster.uncertainty}`;
+  const cause = `No service ${cluster.isFiltered ? 'that this token may read ' : ''}is named ${called.service}.${incomplete}`;
   if (similar !== undefined)
     return { code, cause: `${cause} Did you mean ${similar}?`, remedy: 'Correct the name in the caller.' };
   const remedy = 'Correct the name, or start the service. To look for its container, run:';

@@ -45,6 +45,7 @@ const emptyCluster: NamedCluster = {
   instances: [],
   reports: [],
   reportsGap: '',
+  uncertainty: '',
   serviceNames: [],
   isFiltered: false,
   problemsByNode: new Map(),

@@ -3,6 +3,7 @@
  * it loses leadership, and the agents send them again to the next leader.
  */
 import { encodeShape } from '../../../base/codec/index.ts';
+import type { Random } from '../../../base/interfaces/index.ts';
 import { portolanVersionTag } from '../../../base/lib/index.ts';
 import {
   CallError,
@@ -11,19 +12,19 @@ import {
   type HostReport,
   hostReportBytesMax,
   type HostReportsRequest,
+  type HostReportState,
   type Member,
   memberMetaKeys,
-  needsAttention,
   type Node as CatalogNode,
-  reportAbout,
   serfHealthCheckId,
   type StoredHostReport,
 } from '../../../base/model/index.ts';
 import { hostReport } from '../../../base/model/wire/index.ts';
 import type { EndpointDependencies, Handlers } from '../endpoint-context.ts';
 import type { Consensus } from '../log/command-log.ts';
+import { selectFromReport } from './report-selection.ts';
 
-/** The maximum encoded size of all reports, in bytes. It is enough for about 700 hosts with 100 containers each. */
+/** The maximum encoded size of all reports, in bytes. It is enough for about 500 hosts with 100 containers each. */
 export const hostReportsBytesMax = 32 * 1024 * 1024;
 /** The size of the reports that one call reads, in bytes. It keeps each call short. */
 const pageBytes = 1024 * 1024;
@@ -34,6 +35,7 @@ interface HostReportDeps {
   readonly consensus: Pick<Consensus, 'isLeader' | 'onLeadership'>;
   /** Returns the members of the LAN pool in any status. */
   readonly members: () => readonly Member[];
+  readonly random: Random;
 }
 
 interface Entry {
@@ -47,6 +49,7 @@ interface Entry {
   readonly decisions: Uint8Array | null;
   readonly bytes: number;
   readonly receivedMs: number;
+  readonly revision: number;
 }
 
 class HostReportStore {
@@ -54,12 +57,18 @@ class HostReportStore {
   readonly #members: () => readonly Member[];
   /** The reports by lower-case node name, because the catalog ignores case too. */
   readonly #entries = new Map<string, Entry>();
+  readonly #random: Random;
+  /** Tells this store's cursors from those of another server, or of this one before a restart. */
+  #id: string | undefined;
+  /** The number of reports received. It is not reset with the leadership, so an earlier cursor stays valid. */
+  #revision = 0;
   #bytes = 0;
   #prunedMs = -Infinity;
 
-  constructor(endpoint: EndpointDependencies, { consensus, members }: HostReportDeps) {
+  constructor(endpoint: EndpointDependencies, { consensus, members, random }: HostReportDeps) {
     this.#endpoint = endpoint;
     this.#members = members;
+    this.#random = random;
     consensus.onLeadership(() => {
       if (!consensus.isLeader) for (const key of this.#entries.keys()) this.#delete(key);
     });
@@ -98,6 +107,7 @@ class HostReportStore {
       decisions: Decisions,
       bytes,
       receivedMs: clock.monotonicMs(),
+      revision: ++this.#revision,
     });
     this.#addBytes(growth);
     metrics.count(['host_reports', 'received'], 1);
@@ -106,22 +116,40 @@ class HostReportStore {
   read(request: HostReportsRequest): CallReply<'Internal.HostReports'> {
     this.#prune();
     const nowMs = this.#endpoint.clock.monotonicMs();
-    const stored = (entry: Entry): StoredHostReport => ({
+    const stateOf = (entry: Entry): HostReportState => ({
       Node: entry.node,
       Status: this.#statusOf(entry.node),
       AgeMs: Math.round(nowMs - entry.receivedMs),
-      Report: select(entry.report, request),
+    });
+    const stored = (entry: Entry): StoredHostReport => ({
+      ...stateOf(entry),
+      Report: selectFromReport(entry.report, request),
       Decisions: request.Node === '' ? null : entry.decisions,
     });
     if (request.Node !== '') {
       const entry = this.#entries.get(request.Node.toLowerCase());
       return { Reports: entry !== undefined && this.#isValid(entry) ? [stored(entry)] : [], NextOffset: 0 };
     }
+    this.#id ??= this.#random.uuid();
+    // Other selections have `changes`, which depend on the token's permissions too.
+    const knownRevision = request.OnlyProblems ? this.#revisionOf(request.Since ?? '') : 0;
+    const isNew = ({ revision }: Entry): boolean => revision > knownRevision;
     const all = [...this.#entries.values()];
     let end = request.Offset;
-    for (let bytes = 0; end < all.length && bytes < pageBytes; end++) bytes += all[end]!.bytes;
+    for (let bytes = 0; end < all.length && bytes < pageBytes; end++) if (isNew(all[end]!)) bytes += all[end]!.bytes;
     const page = all.slice(request.Offset, end).filter((entry) => this.#isValid(entry));
-    return { Reports: page.map(stored), NextOffset: end < all.length ? end : 0 };
+    return {
+      Reports: page.filter(isNew).map(stored),
+      Unchanged: page.filter((entry) => !isNew(entry)).map(stateOf),
+      ...(request.OnlyProblems && { Cursor: `${this.#id}.${this.#revision}` }),
+      NextOffset: end < all.length ? end : 0,
+    };
+  }
+
+  /** Returns 0 for a cursor that this store has not issued. */
+  #revisionOf(cursor: string): number {
+    const [id, revision] = cursor.split('.');
+    return id === this.#id && Number(revision) <= this.#revision ? Number(revision) : 0;
   }
 
   /** Returns false if the sender can no longer update its report, or if another host has taken over its name. */
@@ -170,15 +198,6 @@ class HostReportStore {
 
 const hasOtherId = ({ ID }: Pick<CatalogNode, 'ID'>, id: string): boolean =>
   ID !== '' && id !== '' && ID.toLowerCase() !== id.toLowerCase();
-
-function select(report: HostReport, { Name, OnlyProblems }: HostReportsRequest): HostReport {
-  const about = Name === '' ? report : reportAbout(report, Name);
-  if (!OnlyProblems) return about;
-  const exits = about.exits.filter(
-    ({ hasRestarted, cause, crashes }) => crashes !== undefined || (!hasRestarted && cause !== 'stopped'),
-  );
-  return { ...about, containers: about.containers.filter(needsAttention), exits, changes: [] };
-}
 
 export function hostReportHandlers(
   endpoint: EndpointDependencies,

@@ -2,10 +2,10 @@
 import type { JSX } from 'preact';
 
 /**
- * Shows tags on one line. Tags that hold settings, such as `traefik.enable=true`, are grouped by their first segment
+ * Lists tags on one line. Tags that hold settings, such as `traefik.enable=true`, are grouped by their first segment
  * and shown as a count, such as `traefik.* (3)`.
  */
-export function TagSummary({ tags }: { readonly tags: readonly string[] }): JSX.Element {
+export function summarizeTags(tags: readonly string[]): string {
   const plain: string[] = [];
   const settings = new Map<string, number>();
   for (const tag of tags) {
@@ -14,7 +14,11 @@ export function TagSummary({ tags }: { readonly tags: readonly string[] }): JSX.
     else settings.set(namespace, (settings.get(namespace) ?? 0) + 1);
   }
   const counted = [...settings].map(([namespace, number]) => `${namespace}.* (${number})`);
-  return <small>{[...plain, ...counted].join(', ')}</small>;
+  return [...plain, ...counted].join(', ');
+}
+
+export function TagSummary({ tags }: { readonly tags: readonly string[] }): JSX.Element {
+  return <small>{summarizeTags(tags)}</small>;
 }
 
 export function TagList({ tags }: { readonly tags: readonly string[] }): JSX.Element {

@@ -1,6 +1,6 @@
 /** The table of the first page. If applications are deployed, each has a heading above its services. */
 import type { JSX } from 'preact';
-import { count, formatFullList, type OverviewRow } from '../../../views/index.ts';
+import { count, type OverviewRow } from '../../../views/index.ts';
 import { pageUrl } from '../../router.ts';
 import { removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
@@ -8,7 +8,7 @@ import { HeadingRow, type RowGroups } from '../catalog/row-groups.tsx';
 import { NoMatchRow } from '../catalog/shared-row-components.tsx';
 import { HeldTable } from '../catalog/stable-order-table.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
-import { TagSummary } from '../catalog/tags-and-metadata.tsx';
+import { summarizeTags } from '../catalog/tags-and-metadata.tsx';
 
 /**
  * The height of a row, in px. Every row has a single line, so that a change of health does not move the rows below it.
@@ -20,12 +20,13 @@ export function ServiceTable(props: {
   readonly all: readonly OverviewRow[];
 }): JSX.Element {
   const hasApplications = props.all.some(({ deployed }) => deployed !== undefined);
-  const columns = hasApplications ? ['Hosts', 'Image or tags'] : ['Instances', 'Tags'];
+  const hasImages = props.all.some(({ images }) => images.length > 0);
+  const columns = hasImages ? ['Hosts', 'Image and tags'] : ['Instances', 'Tags'];
   return (
     <HeldTable
       // The reports arrive after the catalog, whose rows must not stay as removed ones under the pointer.
       key={String(hasApplications)}
-      kind={`services single-line${hasApplications ? ' applications' : ''}`}
+      kind={`services single-line${hasImages ? ' with-images' : ''}`}
       label="Services, sorted by health"
       head={namedCells('Service', 'Health', ...columns)}
       items={props.shown}
@@ -55,7 +56,7 @@ const groups: RowGroups<OverviewRow> = {
 };
 
 function ServiceTableRow({ row, index }: { readonly row: HeldRow<OverviewRow>; readonly index: number }): JSX.Element {
-  const { name, detail, placement, tags, deployed } = row.item;
+  const { name, detail, placement, tags, images, deployed } = row.item;
   return (
     <NamedRow
       index={index}
@@ -67,16 +68,17 @@ function ServiceTableRow({ row, index }: { readonly row: HeldRow<OverviewRow>; r
       health={row.isRemoved ? removedHealth : row.item}
       detail={row.isRemoved ? '' : detail}
       third={placement}
-      last={deployed ? <Images images={deployed.images} /> : <TagSummary tags={tags} />}
+      last={<ImagesAndTags images={images} tags={tags} />}
     />
   );
 }
 
-function Images({ images }: { readonly images: readonly string[] }): JSX.Element {
+function ImagesAndTags({ images, tags }: Pick<OverviewRow, 'images' | 'tags'>): JSX.Element {
+  const text = [images.join(', '), summarizeTags(tags)].filter((part) => part !== '').join(' · ');
   return (
-    <small title={formatFullList(images)}>
+    <small title={text}>
       {images.length > 1 && <b class="warn">{images.length} images: </b>}
-      {images.join(', ')}
+      {text}
     </small>
   );
 }

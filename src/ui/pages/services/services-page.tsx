@@ -166,15 +166,15 @@ function filtered(
   onNode: ReadonlySet<string>,
 ): readonly OverviewRow[] {
   const terms = termsOf(filter);
-  return services.filter(({ name, tags, deployed }) =>
+  return services.filter(({ name, tags, images, deployed }) =>
     terms.every((term) => {
       if (term.startsWith('tag:')) return tags.some((tag) => tag.toLowerCase().startsWith(term.slice('tag:'.length)));
       if (term.startsWith('node:'))
         return (
           onNode.has(name) || deployed?.replicas.some(({ report }) => `node:${report.node.toLowerCase()}` === term)
         );
-      const texts = deployed ? [deployed.name, ...deployed.catalogNames, ...deployed.images] : [name];
-      return texts.some((text) => text.toLowerCase().includes(term));
+      const texts = deployed ? [deployed.name, ...deployed.catalogNames] : [name];
+      return [...texts, ...images].some((text) => text.toLowerCase().includes(term));
     }),
   );
 }

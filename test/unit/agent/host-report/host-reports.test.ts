@@ -151,6 +151,35 @@ test('the report of an agent that was replaced by another version is deleted', a
   expect(await read()).toEqual([]);
 });
 
+const readSince = (Since = '', OnlyProblems = true) =>
+  single.call('Internal.HostReports', { Node: '', Name: '', Offset: 0, OnlyProblems, WithContainers: true, Since });
+
+test('a reader with a cursor gets the changed reports, and the current age and status of the others', async () => {
+  const [first] = await Promise.all(['h1', 'h2'].map((node) => new SimulatedHost(single, node, 2).start()));
+  await single.clock.advance(2_000);
+  const { Cursor, Reports } = await readSince();
+  first!.containers = first!.containers.slice(1);
+  first!.version++;
+  await single.call('Catalog.Deregister', { Node: 'h2' });
+  await single.clock.advance(5_000);
+  const changed = await readSince(Cursor);
+  expect(changed).toMatchObject({
+    Reports: [{ Node: 'h1', Report: { containers: [{ name: 'shop-service1-1' }] } }],
+    Unchanged: [{ Node: 'h2', Status: 'left', AgeMs: Reports[1]!.AgeMs + 5_000 }],
+  });
+  await single.clock.advance(120_000);
+  expect(await readSince(changed.Cursor)).toMatchObject({ Reports: [], Unchanged: [{ Node: 'h1' }] });
+});
+
+test('a foreign or malformed cursor, or one with another selection, gives all reports', async () => {
+  await new SimulatedHost(single, 'h1', 1).start();
+  await single.clock.advance(2_000);
+  const { Cursor } = await readSince();
+  for (const cursor of [`other-${Cursor}`, `${Cursor}0`, `${Cursor}x`, '.'])
+    expect((await readSince(cursor)).Reports).toHaveLength(1);
+  expect((await readSince(Cursor, false)).Reports).toHaveLength(1);
+});
+
 const otherId = '22222222-2222-2222-2222-222222222222';
 
 test.each([

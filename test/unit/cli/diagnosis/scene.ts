@@ -233,6 +233,7 @@ function agentOf(scene: Scene, instances: NonNullable<Scene['instances']>): obje
   );
   const lists = { exits: [], changes: [], problems: [], omittedContainers: 0 };
   const report = {
+    engineErrors: [],
     node: 'h2',
     status: 'alive',
     ...lists,

@@ -518,7 +518,10 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
         const changes = each.Report.changes.filter(({ service }) => authorizer.may('service:read', service));
         return { ...each, Report: { ...each.Report, changes } };
       });
-      return flagIf(Reports.length < reply.Reports.length, { ...reply, Reports });
+      const { Unchanged: allUnchanged = [] } = reply;
+      const Unchanged = allUnchanged.filter(({ Node }) => authorizer.may('agent:read', Node));
+      const isFiltered = Reports.length < reply.Reports.length || Unchanged.length < allUnchanged.length;
+      return flagIf(isFiltered, { ...reply, Reports, Unchanged });
     },
   },
   'Internal.Copies': {
