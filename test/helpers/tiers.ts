@@ -58,6 +58,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/deployment/ssh-settings.',
     'engine/diagnosis.',
     'engine/ecs/cluster.',
+    'engine/bridge-mistakes.',
     'engine/image.',
     'engine/matrix.',
     'engine/memory.',

@@ -1,5 +1,7 @@
+import type { AgentClient } from '../../api-client/index.ts';
 import { collectDoctorReport, type DoctorReport, formatDoctor } from '../../host/environment/index.ts';
 import { type DockerEngine, problemKindOf } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import { memberStatus } from '../../base/model/index.ts';
 import { createProbeDeps } from '../../platform/probe-dependencies.ts';
 import { createLogger } from '../../platform/log/logger.ts';
@@ -12,6 +14,7 @@ import {
   diagnosisJson,
   diagnosisLines,
   findDeadResolversOf,
+  findFailingServices,
   findMisconfiguredContainers,
   findMixedImages,
   nodeSystem,
@@ -20,7 +23,7 @@ import {
 } from '../diagnosis/index.ts';
 import { CliError, command, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
-import { formatQueryError, printable, toAnsi } from '../host-view/index.ts';
+import { fetchHost, formatQueryError, printable, toAnsi } from '../host-view/index.ts';
 import { writeJson } from '../json-output.ts';
 import { type AgentFindings, examineAgent, fixForReadError } from '../shared/cluster/agent-problems.ts';
 import { bootstrapWarnings } from '../shared/cluster/bootstrap-warnings.ts';
@@ -36,7 +39,7 @@ export const doctor = command({
   operands: '[NAME]',
   summary: 'Diagnose this host, the whole cluster, or the calls to a name',
   description: [
-    'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it.',
+    'Prints a verdict, and then the problems of the local agent and of its servers with their fixes, such as a missing leader or an expired certificate. The exit code is 1 if there is a problem, or if the agent cannot be reached or read. Warnings do not change it, nor do the failing services and containers of this host, which the verdict counts.',
     "It also inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata. It prints the role and the advertise address of the running agent, the address of published ports, the agent ports that are not published, and the virtual addresses. It repeats the warnings about the labels of running containers. On the host's network, it warns of containers whose resolver is a bridge address at which no DNS server responds. If no agent responds, or with -advertise or -bind, it detects the addresses as a starting agent would.",
     "With NAME, it follows a call instead. A short-lived container of the agent's image resolves the name and connects with the network and the resolver settings of the caller. No data is sent to the service. The first step that fails is the verdict, and its cause is printed first, such as a crashed container, a program that listens only on loopback, or a network that the caller of a private port lacks. Success means only that the connection opens. The exit code is 1 if calls fail or can fail.",
     'NAME is the HOST:PORT that the caller dials, such as db:5432, primary.db.virtual.consul:5432 or an outside address, or the name of a service. A URL works too, but "docker exec" shows its password in the events of Docker and in the process list.',
@@ -158,13 +161,16 @@ export const doctor = command({
       ],
     });
     const services = state === 'read' ? await listAgentServices(client()).catch(() => []) : [];
+    const ofHost = state === 'read' ? await examineServices(client()) : undefined;
     const examined = await Promise.all([
       findSharedNames(client(), services),
       findMixedImages(client(), services),
-      state === 'read' ? findMisconfiguredContainers(client()) : [],
       examineResolvers(engine, report),
     ]);
-    const ofContainers = examined.flat().map(({ cause, remedy }) => ({ text: cause, fix: remedy }));
+    const ofContainers = [...(ofHost?.failures ?? []), ...examined.flat()].map(({ cause, remedy }) => ({
+      text: cause,
+      fix: remedy,
+    }));
     const warnings = [
       ...[...agentWarnings(findings), ...ofContainers].map(({ text, fix }) => ({
         text: printable(text),
@@ -176,10 +182,21 @@ export const doctor = command({
     const fullReport = { ...report, agent: { endpoint, state }, problems, warnings, virtualAddresses };
     const sections = { 'Virtual addresses': describeVirtualAddresses(virtualAddresses).map(printable) };
     const problemCount = problems.filter(isFailure).length;
-    io.stdout.write(formatDoctor(fullReport, { color, format, failure, problemCount, sections }));
+    const failingServices = ofHost?.summary;
+    io.stdout.write(formatDoctor(fullReport, { color, format, failure, failingServices, problemCount, sections }));
     return failure === undefined ? 0 : 1;
   },
 });
+
+async function examineServices(agent: AgentClient): Promise<ReturnType<typeof findFailingServices>> {
+  const host = await fetchHost(agent).catch((error: unknown) => messageOf(error));
+  if (typeof host === 'string') {
+    const cause = `the services of this host were not checked: ${host}`;
+    return { summary: '', failures: [{ cause, remedy: 'run "portolan ps"' }] };
+  }
+  const { summary, failures } = findFailingServices(host, Date.now());
+  return { summary, failures: [...failures, ...findMisconfiguredContainers(host)] };
+}
 
 /** The bridges and routes are visible only in the network namespace of a local Docker daemon. */
 async function examineResolvers(

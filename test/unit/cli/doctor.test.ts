@@ -98,6 +98,35 @@ test("doctor repeats the registrator's warning about a running container, and st
   expect(stdout).not.toContain('The container old');
 });
 
+test('doctor counts the failing services and containers of its host, and still succeeds', async () => {
+  const withCheck = (name: string, Status: string, Output: string) => ({
+    name: `${name}-1`,
+    services: [{ name, check: { Status, Output } }],
+  });
+  const { self, registrator, ...host } = sampleResponses([
+    withCheck('web', 'critical', 'connection refused'),
+    withCheck('db', 'critical', 'no space left'),
+    withCheck('starting', 'critical', ''),
+    withCheck('cache', 'passing', 'ok'),
+  ]);
+  const exits = [{ id: 'a', container: 'mailer-1', services: ['mailer'], at: 1, exitCode: 3, cause: 'crashed' }];
+  const bodies = { ...host, self, registrator: { ...registrator, exits } };
+  const { exit, stdout } = await doctor(
+    Object.fromEntries(Object.entries(bodies).map(([name, json]) => [name, { json }])),
+  );
+  expect([exit, stdout.split('\n')[0]]).toEqual([
+    0,
+    'The agent works, but 2 services on this host are critical and 1 other container is failing. Run "portolan ps".',
+  ]);
+  expect(stdout).toMatch(
+    /db in db-1 \(critical\): no space left\n.*portolan ps db-1[^]*docker logs --tail 50 mailer-1/,
+  );
+});
+
+test('doctor says so if it cannot read the services', async () => {
+  expect((await doctor({})).stdout).toContain('the services of this host were not checked');
+});
+
 test('doctor fails if the token file is missing', async () => {
   expect(await doctor({}, '-token-file=/nonexistent/token')).toMatchObject({ exit: 1, stdout: '' });
 });

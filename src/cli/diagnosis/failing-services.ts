@@ -1,0 +1,85 @@
+/** Summarizes the services and containers of this host that do not work, for `doctor` without a name. */
+import {
+  adviceOf,
+  count,
+  exitFindings,
+  failingContainers,
+  formatFullList,
+  hasNoResult,
+  type HostRow,
+  shellQuote,
+  sortChecks,
+  type State,
+} from '../../views/index.ts';
+import { type Host, ownReport } from '../host-view/index.ts';
+
+/** The maximum number of failures that are listed. `ps` shows all of them. */
+const listedMax = 10;
+
+interface Failure {
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+interface FailingServices {
+  /** A clause such as `5 services on this host are critical`, or "". */
+  readonly summary: string;
+  readonly failures: readonly Failure[];
+}
+
+export function findFailingServices(host: Host, nowMs: number): FailingServices {
+  const rowsIn = (wanted: State): readonly HostRow[] =>
+    host.view.rows.filter((row) => row.state === wanted && !isPending(row));
+  const [critical, warning] = [rowsIn('critical'), rowsIn('warning')];
+  const containers = containerFailures(host, nowMs);
+  for (const { container } of critical) containers.delete(container?.name ?? '');
+  const unregistered = rowsIn('none').filter(({ container }) => !containers.has(container?.name ?? ''));
+  const counts = [
+    [critical.length, 'service', 'is critical', 'are critical'],
+    [containers.size, critical.length > 0 ? 'other container' : 'container', 'is failing', 'are failing'],
+    [warning.length, 'service', 'has a warning', 'have a warning'],
+    [unregistered.length, 'port', 'is not registered', 'are not registered'],
+  ] as const;
+  const clauses = counts
+    .filter(([number]) => number > 0)
+    .map(([number, noun, one, many], index) => {
+      const subject = `${count(number, noun)}${index === 0 ? ' on this host' : ''}`;
+      return `${subject} ${number === 1 ? one : many}`;
+    });
+  const failures = [
+    ...critical.map(rowFailure),
+    ...containers.values(),
+    ...[...warning, ...unregistered].map(rowFailure),
+  ];
+  return { summary: formatFullList(clauses), failures: failures.slice(0, listedMax) };
+}
+
+/** A new check is critical until its first result. */
+function isPending({ checks }: HostRow): boolean {
+  const critical = checks.filter(({ Status }) => Status === 'critical');
+  return critical.length > 0 && critical.every(({ Status, Output }) => hasNoResult(Status, Output));
+}
+
+const detailsRemedy = (name: string): string => `For details, run: portolan ps ${shellQuote(name)}`;
+
+function rowFailure({ container, service, own, skipped, health, checks }: HostRow): Failure {
+  const serviceName = service?.name ?? own?.Service;
+  const name = container?.name ?? serviceName ?? '';
+  const subject = serviceName === undefined || serviceName === name ? name : `${serviceName} in ${name}`;
+  const [worst] = sortChecks(checks);
+  return {
+    cause: `${subject} (${health.label}): ${skipped?.reason ?? health.line}`,
+    remedy: (worst && adviceOf(worst)) ?? detailsRemedy(name),
+  };
+}
+
+/** Returns the failures by container name. The findings add the cause, and the containers that have been removed. */
+function containerFailures(host: Host, nowMs: number): Map<string, Failure> {
+  const report = ownReport(host);
+  const failures = new Map<string, Failure>();
+  for (const { name } of failingContainers(report))
+    failures.set(name, { cause: `The container ${name} is failing.`, remedy: detailsRemedy(name) });
+  for (const { container, severity, cause, remedy, command = '' } of exitFindings(report, nowMs))
+    if (severity === 'critical') failures.set(container, { cause, remedy: `${remedy} ${command}`.trimEnd() });
+  return failures;
+}

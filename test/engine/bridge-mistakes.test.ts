@@ -1,0 +1,135 @@
+// Makes the usual mistakes with an agent on a bridge, each beside the correct set-up, and reads what the commands say.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
+import { Machine, Switch } from './production/machine.ts';
+import { pollCommand } from './support/poll-command.ts';
+
+const timeout = 600_000;
+const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
+
+const socket = '--group-add "$(stat -c %g /var/run/docker.sock)" -v /var/run/docker.sock:/var/run/docker.sock';
+const inside = 'docker exec portolan portolan';
+const outside = `${process.execPath} ${repository}/dist/portolan.js`;
+const doctor = 'doctor -metadata=never';
+const curl = "curl -sf --noproxy '*' http://127.0.0.1:8500/v1";
+
+describe.skipIf(skipReason !== undefined)('mistakes with an agent on a bridge', { timeout }, () => {
+  let directory: string;
+  let lan: Switch;
+  let machine: Machine;
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'portolan-mistakes-'));
+    lan = await Switch.create();
+    machine = new Machine(lan, { name: 'mistakes', address: '10.0.0.14', directory, dockerdArgs: [] });
+    const release = await currentRelease();
+    const hasImage = await preinstallImage(directory, release);
+    await machine.boot();
+    if (!hasImage) await machine.docker('load', '-i', release.archive);
+  }, timeout);
+
+  afterEach(async () => {
+    await machine.sh('iptables -F INPUT; docker ps -aq | xargs -r docker rm -fv');
+  }, timeout);
+
+  afterAll(async () => {
+    await machine?.cutPower();
+    await lan?.close();
+    rmSync(directory, { recursive: true, force: true });
+  }, timeout);
+
+  const run = (command: string): Promise<string> => machine.sh(`${command} 2>&1 && echo 'code 0' || echo "code $?"`);
+
+  async function waitFor(command: string, pattern: RegExp): Promise<void> {
+    let output = '';
+    await pollCommand(
+      () => `${pattern} from ${command}, not: ${output}`,
+      async () => pattern.test((output = await run(command))),
+    );
+  }
+
+  async function startAgent(options: string, flags = ''): Promise<void> {
+    await machine.sh(`docker run -d --name portolan ${options} portolan agent -dev ${flags}`);
+    await waitFor(`${inside} catalog services`, /^consul$/m);
+  }
+
+  async function register(Name: string, check: object): Promise<void> {
+    const body = JSON.stringify({ Name, Check: { Interval: '1s', ...check } });
+    await machine.sh(`${curl}/agent/service/register -X PUT -d '${body}'`);
+    await waitFor(`${curl}/health/checks/${Name}`, /"Output": ?"[^"]/);
+  }
+
+  test('a published port that listens only on loopback is named inside, outside and in the log', async () => {
+    await startAgent(`${socket} -p 8500:8500`);
+    const warning = /HTTP port 8500 is published, but listens only on[^]*-client=0\.0\.0\.0[^]*code 0$/;
+    const report = await run(`${inside} ${doctor}`);
+    expect(report).toMatch(warning);
+    expect(report).toMatch(/^The agent reports no problems, but there is 1 warning/);
+    expect(await run('docker logs portolan')).toMatch(warning);
+    expect(await run(`${outside} ${doctor}`)).toMatch(/listen only on loopback[^]*code 1$/);
+    expect(await run(`${outside} ps`)).toMatch(/listen only on loopback[^]*code 2$/);
+  });
+
+  test('without the Docker socket, doctor lists the ports that listen only on loopback', async () => {
+    await startAgent('-p 8500:8500');
+    expect(await run(`${inside} ${doctor}`)).toMatch(/Only on loopback +HTTP port 8500[^]*code 0$/);
+  });
+
+  test('an agent that publishes no port gets no warning', async () => {
+    await startAgent(socket);
+    expect(await run(`${inside} ${doctor}`)).toMatch(/^No problems found\./);
+  });
+
+  test("a firewall between the bridge and the host is named instead of the application's logs", async () => {
+    await startAgent(`${socket} -p 8500:8500`, '-client=0.0.0.0');
+    await machine.sh(`docker run -d --name shop -p 8080:80 -l SERVICE_NAME=shop -l SERVICE_CHECK_HTTP=/hostname \
+      -l SERVICE_CHECK_INTERVAL=1s -l SERVICE_CHECK_TIMEOUT=3s busybox:1.36 httpd -f -h /etc`);
+    const checks = `${curl}/health/checks/shop`;
+    await waitFor(checks, /200 OK/);
+    expect(await run(`${inside} ${doctor}`)).toMatch(/^No problems found\./);
+
+    // These are the default actions of ufw and of firewalld.
+    for (const [action, error] of [
+      ['DROP', /i\/o timeout/],
+      ['REJECT --reject-with icmp-host-prohibited', /no route to host/],
+    ] as const) {
+      await machine.sh(`iptables -I INPUT ! -i lo -p tcp --syn -j ${action}`);
+      await waitFor(`${curl}/agent/checks`, error);
+      expect(await run(`${inside} ${doctor}`)).toMatch(
+        /^The agent works, but 1 service on this host is critical\.[^]*fix: .*host's firewall[^]*code 0$/,
+      );
+    }
+    for (const command of ['doctor shop', 'doctor -cluster', 'ps shop'])
+      expect(await run(`${inside} ${command}`)).toMatch(/cannot connect from its bridge[^]*code 1$/);
+    expect(await run(`${inside} doctor -cluster`)).not.toContain('docker logs');
+
+    await machine.sh('iptables -F INPUT');
+    await waitFor(`${inside} ${doctor}`, /^No problems found\./);
+  });
+
+  test('a check of 127.0.0.1 gets advice only if it is refused', async () => {
+    await startAgent(`${socket} -p 8500:8500`, '-client=0.0.0.0');
+    await register('own', { HTTP: 'http://127.0.0.1:8500/v1/status/leader' });
+    expect(await run(`${inside} ${doctor}`)).toMatch(/^No problems found\./);
+    await register('web', { HTTP: 'http://127.0.0.1:3000/health' });
+    await register('db', { TCP: 'localhost:5432' });
+    await register('rpc', { GRPC: '127.0.0.1:9000' });
+    const report = await run(`${outside} ${doctor}`);
+    expect(report).toMatch(/^The agent works, but 3 services on this host are critical\.[^]*code 0$/);
+    expect(report.match(/is its own container/g), report).toHaveLength(3);
+    expect(await run(`${inside} doctor web`)).toContain('127.0.0.1 is its own container');
+  });
+
+  test("an agent on the host's network gets none of this advice", async () => {
+    await startAgent(`${socket} --network host`);
+    await register('web', { HTTP: 'http://127.0.0.1:3000/health' });
+    const report = await run(`${inside} ${doctor}`);
+    expect(report).toContain('connection refused');
+    expect(report).not.toMatch(/own container|-client=/);
+  });
+});
