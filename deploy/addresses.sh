@@ -41,10 +41,13 @@ is_private() {
 
   # Succeeds if one host finds the SSH server of another at an address. Usage: reaches FROM_HOST HOST ADDRESS
   reaches() {
-    local keys='ssh-keyscan -T 3 -p "$1" "$2" 2>/dev/null | grep -v "^#" | cut -d" " -f2- | sort' port own
+    # Each type of key takes a connection, and a firewall may limit their rate.
+    local keys='for type in $3; do
+      ssh-keyscan -T 3 -t "$type" -p "$1" "$2" 2>/dev/null | grep -v "^#" | cut -d" " -f2- | grep . && break
+    done' port own
     port=$(shell_on "$2" 'echo "${SSH_CONNECTION##* }"')
-    own=$(shell_on "$2" "$keys" "$port" "$(source_address "$2" "$3")")
-    [ -n "$own" ] && [ "$own" = "$(shell_on "$1" "$keys" "$port" "$3")" ]
+    own=$(shell_on "$2" "$keys" "$port" "$(source_address "$2" "$3")" 'ed25519 ecdsa rsa')
+    [ -n "$own" ] && [ "$own" = "$(shell_on "$1" "$keys" "$port" "$3" "${own%% *}")" ]
   }
 }
 
@@ -80,6 +83,7 @@ address_remedy() {
 choose_address() {
   local host=$1 server=$2 installed address named server_address='' source remedy
   remedy=$(address_remedy "$host")
+  log_in_to_all "$server"
   installed=$(installed_settings "$host") || exit
   address=$(advertised_in "$(user_settings "$host" "$installed")")
   [ -n "${3:-}" ] || server_address=$(member_address "$server" 2>/dev/null) || true

@@ -33,15 +33,6 @@ run_with_hidden_arguments() {
     node -e "$start" /usr/local/lib/portolan/portolan.cjs
 }
 
-# The cluster commands need both the API and the secrets. They run here through a tunnel, so the CA's key stays here.
-cli_with_secrets() (
-  build_image "$1"
-  tunnel=$(mktemp -d)
-  trap 'ssh -q -S "$tunnel/control" -O exit "$1" || true; rm -r "$tunnel"' EXIT
-  ssh -fNM -S "$tunnel/control" -o ExitOnForwardFailure=yes -L "$tunnel/http:127.0.0.1:8500" "$1"
-  local_cli -v "$tunnel:/tunnel" -e CONSUL_HTTP_ADDR=unix:///tunnel/http -e CONSUL_HTTP_TOKEN "$image" "${@:2}"
-)
-
 # Prints the ACL resource that a command must write and that deploy.token lacks: `agent`, `node` or nothing.
 written_resource() {
   local words=" $* " help_or_token=' --?(h|help|token|token-file)[= ]' service=' --?service[= ]' change=' --?(enable|disable)[= ]'
@@ -159,6 +150,7 @@ cmd_cli() {
   if [[ $1 == -host=* ]]; then host=${1#-host=} && shift && require_member "$host"; fi
   # The cluster commands send admin.token through their tunnel, and have the same result on every host.
   if [ -z "$host" ] || { [ "${1:-}" = cluster ] && ! is_server "$host"; }; then host=$(first_server); fi
+  require_login "$host"
   CONSUL_HTTP_TOKEN=$(visible_characters <<<"${CONSUL_HTTP_TOKEN:-}")
   export CONSUL_HTTP_TOKEN
   if ! is_server "$host"; then

@@ -20,24 +20,6 @@ container_format+=',"configFiles":{{json (index .Config.Labels "com.docker.compo
 container_format+=',"created":{{json .Created}},"restartCount":{{json .RestartCount}},"state":{{json .State}}'
 container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}},"dns":{{json (index .HostConfig "Dns")}}}'
 
-# Docker opens several SSH connections for each command. This puts an `ssh` on the PATH that shares one connection to each
-# host, which makes a deployment several times faster.
-# shellcheck disable=SC2016
-share_connections() {
-  local connect_s=30
-  [ -z "$is_inspection" ] || connect_s=$inspection_timeout_s
-  printf '#!/bin/sh\nexec "$PORTOLAN_SSH" %s "$@"\n' \
-    "-o ControlMaster=auto -o ControlPersist=60 -o ServerAliveInterval=10 -o ConnectTimeout=$connect_s -o ControlPath=$scratch/%C.socket" >"$scratch/ssh"
-  chmod +x "$scratch/ssh"
-  PORTOLAN_SSH=$(command -v ssh) || die 'ssh is not installed'
-  export PORTOLAN_SSH PATH=$scratch:$PATH
-}
-
-close_connections() {
-  local socket
-  for socket in "$scratch"/*.socket; do [ ! -e "$socket" ] || ssh -S "$socket" -O exit host 2>/dev/null || true; done
-}
-
 # Calls a function once for each argument, all at the same time, and prints their output in order.
 # Usage: in_parallel FUNCTION [ARGUMENT...]
 in_parallel() {
@@ -59,16 +41,23 @@ run_helper() {
     --tmpfs /portolan/data --user 0 --cap-drop ALL --entrypoint tini "${@:2}"
 }
 
+is_skipped() {
+  local name
+  for name in $skipped_hosts; do [ "${name#*@}" != "${1#*@}" ] || return 0; done
+  return 1
+}
+
 # Prints the state of a host, its name, and how Docker is reached there. The exit code 255 is an error of SSH itself.
 print_state() {
-  local status=0 name output script='docker --version'
-  for name in $skipped_hosts; do [ "${name#*@}" != "${1#*@}" ] || { echo "skipped $1" && return; }; done
+  local status=0 output script='docker --version'
+  ! is_skipped "$1" || { echo "skipped $1" && return; }
+  is_logged_in "$1" || { echo "unreachable $1" && return; }
   if [ -n "$is_inspection" ]; then
     script+="; timeout $inspection_timeout_s docker version >/dev/null 2>&1; [ \$? != 124 ] || exit 255"
   else
     script+="; docker info --format '{{.DockerRootDir}}' 2>/dev/null; docker exec portolan portolan health -leader >/dev/null 2>&1 || exit 1"
   fi
-  output=$(ssh -nT "$1" "$(remote_command "$script")") || status=$?
+  output=$(run_over_ssh "$1" "$script") || status=$?
   [ "$status" != 255 ] || { echo "unreachable $1" && return; }
   if [[ $output == 'Docker version '* ]]; then
     printf '%s\n' "$output" | sed -n '\|^/|p' >"$scratch/$1.root"
@@ -90,6 +79,8 @@ find_hosts() {
   for name in $skipped_hosts; do
     hosts | sed 's/.*@//' | grep -xF -e "${name#*@}" >/dev/null || die "$name is not listed in $inventory"
   done
+  # shellcheck disable=SC2046
+  log_in_to_all $(for name in $(hosts); do is_skipped "$name" || echo "$name"; done)
   # shellcheck disable=SC2046
   states=$(set -e && in_parallel print_state $(hosts))
   while read -r state name transport; do
