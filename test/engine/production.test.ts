@@ -114,6 +114,21 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await fromManual('guides/workstation.md', 'Run a command')).toMatch(/host-c[^]*No problems found/);
   });
 
+  test.each([
+    ['add 10.0.0.12 server', [1, 1, 0]],
+    ['cli cluster tokens secrets', [1, 0, 0]],
+    ['ps -p shop', [1, 1, 1]],
+  ])('"%s" logs in once to each host that it needs', async (command, expected) => {
+    // A rule without a target only counts packets.
+    const rule = 'INPUT -p tcp --dport 22 --syn';
+    for (const host of deployment.hosts) await host.sh(`iptables -I ${rule}`);
+    await type(`deploy/cluster.sh ${command}`);
+    const counters = deployment.hosts.map((host) =>
+      host.sh(`iptables -nvxL INPUT | grep 'dpt:22 '; iptables -D ${rule}`),
+    );
+    expect((await Promise.all(counters)).map((line) => Number.parseInt(line, 10))).toEqual(expected);
+  });
+
   test('setting up again restarts nothing, and one of three servers cannot be retired', async () => {
     const before = await onEachHost('ps', '--quiet');
     await deployment.workstation.follow(2);
