@@ -2,6 +2,7 @@
 #
 #   docker build -t portolan .
 #   docker build -t portolan-registrator --target registrator .
+#   docker build -t portolan-compat --target compat .
 #
 # Stage 1 builds the bundle. Stage 2 contains Node.js, an init process and the bundle. Both BuildKit and the legacy
 # builder can build this file.
@@ -19,14 +20,17 @@ RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh
 FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
 # reap the orphaned processes of script checks. Virtual addresses need nft, iptables for their rule in Docker's chain
-# DOCKER-USER, and iproute2 for `ip` and `bridge`. The base image's package managers are removed because they are unused and
-# increase the attack surface.
+# DOCKER-USER, and iproute2 for `ip` and `bridge`. The health checks of Compose files use curl and wget. The latter is
+# BusyBox's, because GNU's `--spider` sends HEAD, which the API rejects. The base image's package managers are removed
+# because they are unused and increase the attack surface.
 RUN set -e; \
-    { command -v tini && command -v nft && command -v iptables && command -v bridge; } >/dev/null || { \
+    { command -v tini && command -v nft && command -v iptables && command -v bridge && \
+      command -v curl && command -v busybox; } >/dev/null || { \
       apt-get update; \
-      apt-get install -y --no-install-recommends tini nftables iptables iproute2; \
+      apt-get install -y --no-install-recommends tini nftables iptables iproute2 curl busybox; \
       rm -rf /var/lib/apt/lists/*; \
     }; \
+    ln -sf "$(command -v busybox)" /usr/bin/wget; \
     rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack \
       /usr/local/bin/yarn /usr/local/bin/yarnpkg /opt/yarn-*
 COPY --from=build /build/docker/passwd /build/docker/group /etc/
@@ -38,11 +42,17 @@ COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui
 COPY --from=build /build/LICENSE /usr/local/lib/portolan/LICENSE
 COPY --from=build /build/dist/THIRD-PARTY-NOTICES.txt /build/dist/contents.cdx.json /usr/local/lib/portolan/
 COPY --from=build /build/docker/config.json /portolan/defaults/image.json
-COPY --from=build /build/docker/dev.json /portolan/defaults/dev.json
+COPY --from=build /build/docker/dev.json /build/docker/data-dir.json /portolan/defaults/
 COPY --from=build /build/docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY --from=build /build/docker/drop-root.sh /usr/local/bin/portolan-drop-root
 COPY --from=build /build/docker/portolan.sh /usr/local/bin/portolan
-RUN mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
+COPY --from=build /build/docker/alias.sh /usr/local/lib/portolan/alias.sh
+# A new named volume gets the owner of the directory on which it is mounted. /consul/data is not declared as a volume,
+# because the agent uses it only if the user has mounted it.
+RUN install -d -o 8500 -g 8500 /portolan/data /portolan/config /consul /consul/data /consul/config && \
+    ln -s /usr/local/lib/portolan/alias.sh /bin/consul && \
+    ln -s /usr/local/lib/portolan/alias.sh /bin/registrator && \
+    cp /usr/local/bin/portolan-entrypoint /usr/local/bin/docker-entrypoint.sh
 # These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
 # Failures are ignored because the program also works without the cache.
 RUN { portolan keygen; \
@@ -70,6 +80,32 @@ CMD ["agent", "-dev", "-client", "0.0.0.0"]
 FROM agent AS registrator
 USER 0:0
 ENTRYPOINT ["tini", "--", "portolan-entrypoint", "registrator"]
+
+# This variant replaces Consul's image. It starts as root like that image, so that it can use a directory that root owns
+# and port 53 of the host. The agent itself does not run as root (docker/compat-agent.sh).
+FROM agent AS compat
+USER 0:0
+# Scripts for that image use jq, BusyBox's programs and the user `consul`. They also need a shell that accepts `source`
+# and `[[`, and that replaces itself with its last command, so that the agent gets the stop signal.
+RUN set -e; \
+    command -v jq >/dev/null || { \
+      apt-get update; \
+      apt-get install -y --no-install-recommends jq ca-certificates; \
+      rm -rf /var/lib/apt/lists/*; \
+    }; \
+    for name in $(busybox --list); do \
+      command -v "$name" >/dev/null || ln -sf "$(command -v busybox)" "/bin/$name"; \
+    done; \
+    ln -sf bash /bin/sh; \
+    echo 'consul:x:8500:8500:consul:/consul:/bin/sh' >>/etc/passwd; \
+    echo 'consul:x:8500:' >>/etc/group
+COPY --from=build /build/docker/compat-agent.sh /usr/local/bin/portolan-compat-agent
+ENV PORTOLAN_COMPAT=true
+EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp
+# The default check would fail in a container that moves the HTTP API or runs only a script.
+HEALTHCHECK NONE
+ENTRYPOINT ["portolan-entrypoint"]
+CMD ["agent", "-dev", "-client", "0.0.0.0"]
 
 # The last stage is the default target.
 FROM agent

@@ -27,7 +27,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const out = join(root, 'release');
 const platforms = 'linux/amd64,linux/arm64';
 /** Maps each target of the Dockerfile to the name of its image. */
-const images = { agent: 'portolan', registrator: 'portolan-registrator' };
+const images = { agent: 'portolan', registrator: 'portolan-registrator', compat: 'portolan-compat' };
 const notPacked = new Set(['node_modules', '.git', '.cache', 'release']);
 
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, encoding: 'utf8' }).trim();

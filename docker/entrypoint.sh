@@ -12,6 +12,8 @@
 #   PORTOLAN_RESIDENT_CHECK_SHELL   with `true`, command checks run through a shell that stays in each container
 #   PORTOLAN_KEEP_LOOPBACK          HTTP stays on loopback when the configuration names other addresses
 #   PORTOLAN_STAY_OUT_AFTER_LEAVE   after `portolan leave`, a restart of the container does not rejoin the cluster
+#
+# The target `compat` sets PORTOLAN_COMPAT. It then also reads CONSUL_CONFIG_DIR, and drops root in compat-agent.sh.
 set -eu
 
 # Prints a template that the agent expands to the IPv4 address of an interface.
@@ -35,6 +37,23 @@ stay_out_after_leave() {
   rm -f /portolan/data/left-*
 }
 
+# Replaces the shell with a command. The target `compat` starts without an init process, which would remain root.
+run() {
+  [ $$ != 1 ] || set -- tini -- "$@"
+  exec "$@"
+}
+
+# Other programs are listed by name, because commands such as `ps`, `top` and `watch` are also Portolan's.
+names_program=false
+case "${1:-}" in
+  -* | *:*) ;;
+  consul | portolan)
+    names_program=true
+    shift
+    ;;
+  */* | *.sh | sh | ash | bash | env | sleep | tail | curl | wget) run "$@" ;;
+esac
+
 # The command line of gliderlabs/registrator is `[options] URI`. The registrator itself rejects unsupported backends.
 is_registry_uri() {
   case $1 in
@@ -55,12 +74,13 @@ if [ "${1:-}" = registrator ] && [ "${2:-}" != explain ]; then
   shift
   status_file=/dev/shm/portolan-registrator.status
   echo "$(date +%s) failing The registrator has not reached the agent yet" >"$status_file" || true
-  set -- registrator -status-file "$status_file" "$@"
+  # The retries take a minute, because Compose does not wait until the agent listens.
+  set -- registrator -status-file "$status_file" -retry-attempts 30 "$@"
 fi
 
 # If the first argument is a flag, as in `docker run image -dev`, the command is `agent`.
 case "${1:-agent}" in
-  -*) set -- agent "$@" ;;
+  -*) $names_program || set -- agent "$@" ;;
 esac
 
 if [ "${1:-}" = agent ]; then
@@ -87,15 +107,31 @@ if [ "${1:-}" = agent ]; then
   elif [ -n "${CONSUL_LOCAL_CONFIG:-}" ]; then
     set -- "$@" -hcl-env CONSUL_LOCAL_CONFIG
   fi
-  # Consul's image expects its configuration to be mounted in this directory.
-  [ ! -d /consul/config ] || set -- -config-dir /consul/config "$@"
-  set -- -config-dir /portolan/config -data-dir /portolan/data "$@"
+  # As in Consul's image, `agent` reads this directory, but `consul agent` with its own files does not.
+  config_dir=/consul/config
+  [ "${PORTOLAN_COMPAT:-}" != true ] || config_dir=${CONSUL_CONFIG_DIR:-$config_dir}
+  case " $* " in
+    *-config-file[=\ ]* | *-config-dir[=\ ]*) ! $names_program || config_dir= ;;
+  esac
+  [ ! -d "$config_dir" ] || set -- -config-dir "$config_dir" "$@"
+  set -- -config-dir /portolan/config "$@"
+  # Likewise, `data_dir` in a file applies only with `consul agent`. The agent may replace the default with a mounted
+  # /consul/data (src/agent/startup/data-directory).
+  if $names_program; then
+    set -- -config-file /portolan/defaults/data-dir.json "$@"
+  else
+    set -- "$@" -config-file /portolan/defaults/data-dir.json
+  fi
   # Unlike other servers, a development agent leaves the cluster when it is stopped, because it loses its data.
   case " $* " in
     *' -dev '* | *' --dev '* | *' -dev=true '*) set -- -config-file /portolan/defaults/dev.json "$@" ;;
   esac
   # A server does not leave the cluster on `docker stop`, but the stop is still a success.
   export PORTOLAN_EXIT_ZERO_ON_STOP="${PORTOLAN_EXIT_ZERO_ON_STOP:-unless-configured}"
-  set -- agent -config-file /portolan/defaults/image.json "$@"
+  set -- -config-file /portolan/defaults/image.json "$@"
+  if [ "${PORTOLAN_COMPAT:-}" = true ] && [ "$(id -u)" = 0 ] && [ -z "${CONSUL_DISABLE_PERM_MGMT+set}" ]; then
+    exec portolan-compat-agent "$@"
+  fi
+  set -- agent "$@"
 fi
-exec portolan "$@"
+run portolan "$@"

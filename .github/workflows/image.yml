@@ -61,3 +61,4 @@ jobs:
           }
           publish agent "$IMAGE"
           publish registrator "$IMAGE-registrator"
+          publish compat "$IMAGE-compat"

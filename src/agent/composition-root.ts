@@ -2,15 +2,22 @@
  * The agent's composition root. It loads the configuration, assembles the components (see assembly/) and passes them to
  * the lifecycle.
  */
-import { agentFlags, ConfigError, type EcsTaskNode, type LoadedConfig, parseFlags } from '../base/config/index.ts';
+import { resolve } from 'node:path';
+import {
+  type AgentFlags,
+  agentFlags,
+  ConfigError,
+  type EcsTaskNode,
+  type LoadedConfig,
+  parseFlags,
+} from '../base/config/index.ts';
 import { loopbackWarnings, sourceWarnings } from '../host/environment/index.ts';
-import type { Clock, Logger } from '../base/interfaces/index.ts';
+import type { Clock, Logger, ProblemReport } from '../base/interfaces/index.ts';
 import { compatibleVersion, messageOf, portolanVersion } from '../base/lib/index.ts';
 import { containedClock } from '../platform/error-catching-clock.ts';
 import { createProbeDeps } from '../platform/probe-dependencies.ts';
 import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
 import { readConfig, readConfigSliced } from '../platform/fs/config-loader.ts';
-import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
 import { asJournalError, isJournal } from '../platform/log/journal.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
 import { SystemProcessRunner } from '../platform/process-runner.ts';
@@ -34,6 +41,8 @@ import { Readiness } from './readiness.ts';
 import { SignalHandler, installSignalHandlers, signalPolicyOf } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
+import { type ImageLayout, readImageLayout } from './startup/data-directory/image-layout.ts';
+import { acquireDataDirectory, selectDataDirectory } from './startup/data-directory/selection.ts';
 import { findEcsTaskNode } from './startup/ecs-task-node.ts';
 import { startupErrorHint } from './startup/error-hints.ts';
 import { warnOfExposedApi } from './startup/exposed-api-warning.ts';
@@ -50,7 +59,10 @@ export interface AgentIo {
  * The part of the loaded configuration that the agent keeps. The file positions of the settings are omitted, because
  * they take more memory than the settings.
  */
-type StartupConfig = Pick<LoadedConfig, 'config' | 'warnings' | 'restartSettings'>;
+interface StartupConfig extends Pick<LoadedConfig, 'config' | 'warnings' | 'restartSettings'> {
+  readonly image: ImageLayout | undefined;
+  readonly problems: readonly ProblemReport[];
+}
 
 type OnStarted = (role: { readonly isSecondary: boolean }) => void;
 
@@ -74,12 +86,12 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     .map(({ text }) => text);
   const readSecret = clusterSecretReader(parsed.values['cluster-secret-file'], io.env);
   try {
-    loaded = readAtStart(parsed.values, paths, readSecret());
+    loaded = readAtStart(io.env, parsed.values, paths, readSecret());
     // The configuration is read twice for a sidecar in an Amazon ECS task. The first read shows that the agent is such
     // a sidecar, and the second applies the defaults that depend on the task.
     const probes = createProbeDeps(new SystemClock(), null);
     ecsTask = await findEcsTaskNode(loaded.config, probes, (line) => io.stderr.write(`${line}\n`));
-    if (ecsTask !== undefined) loaded = readAtStart(parsed.values, paths, readSecret(), ecsTask);
+    if (ecsTask !== undefined) loaded = readAtStart(io.env, parsed.values, paths, readSecret(), ecsTask);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     printError(`==> ${error.message}\n`);
@@ -90,9 +102,20 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     return 1;
   }
   try {
-    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths, readSecret(), ecsTask);
+    if (parsed.values['print-data-dir']) {
+      const { path } = selectDataDirectory(loaded.config, loaded.image);
+      if (path !== null) io.stdout.write(`${resolve(path)}\n`);
+      return 0;
+    }
     // The data directory is locked before the logger is created, because the log file can be in that directory.
-    const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
+    const { path, lock, problems } = await acquireDataDirectory(loaded.config, loaded.image);
+    let flags: AgentFlags = parsed.values;
+    if (path !== null && path !== loaded.config.dataDir) {
+      flags = { ...flags, 'data-dir': path };
+      loaded = readAtStart(io.env, flags, paths, readSecret(), ecsTask);
+    }
+    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(flags, paths, readSecret(), ecsTask);
+    loaded = { ...loaded, problems };
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
     const code = await new RunningAgent(loaded, read, parsed.values['hcl-env'] ?? [], io, onStarted).run();
     // The lock is released only after a normal exit. After an exception, components may still be writing to the data
@@ -108,10 +131,12 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
 }
 
 /** @throws ConfigError */
-function readAtStart(...sources: Parameters<typeof readConfig>): StartupConfig {
+function readAtStart(env: NodeJS.ProcessEnv, ...sources: Parameters<typeof readConfig>): StartupConfig {
   const loaded = readConfig(...sources);
   requireLogLevel(loaded);
-  return { config: loaded.config, warnings: loaded.warnings, restartSettings: loaded.restartSettings };
+  const { config, warnings, restartSettings } = loaded;
+  const [flags] = sources;
+  return { config, warnings, restartSettings, image: readImageLayout(flags, loaded, env), problems: [] };
 }
 
 /** Owns the logger, the clocks and the lifecycle of an agent from its start to its exit. */
@@ -119,6 +144,7 @@ class RunningAgent {
   readonly #io: AgentIo;
   readonly #onStarted: OnStarted | undefined;
   readonly #warnings: readonly string[];
+  readonly #problems: readonly ProblemReport[];
   readonly #settings: CurrentConfig;
   readonly #systemClock = new SystemClock();
   /** A clock that logs exceptions in timer callbacks. Only Raft and the logger use the system clock directly. */
@@ -140,6 +166,7 @@ class RunningAgent {
     this.#onStarted = onStarted;
     this.#settings = new CurrentConfig(loaded, read);
     this.#warnings = loaded.warnings;
+    this.#problems = loaded.problems;
     const { log } = loaded.config;
     this.#log = createLogger({
       level: logLevelOf(log.level),
@@ -164,6 +191,7 @@ class RunningAgent {
       settings: this.#settings,
       logger: this.#logger,
       clock: this.#clock,
+      retriesStartJoin: loaded.image !== undefined,
       setLogLevel: (level) => this.#log.setLevel(level),
       httpOptions: (config) => httpOptions(config, uiDirectory, false, openFilesMax()),
       print: (line) => {
@@ -232,6 +260,7 @@ class RunningAgent {
     const local: LocalComponents = assembleLocal(context, cluster);
     telemetry.system.addCollector(() => setHealthGauges(context, cluster, local));
     reportMissingListenAddresses(config, context.problems);
+    for (const problem of this.#problems) context.problems.raise(problem);
     const reload = (): Promise<readonly string[]> =>
       withReloadProblem(context.problems, this.#lifecycle.reload(components));
     const apis = assembleApis(context, cluster, local, {

@@ -8,7 +8,7 @@ import type { ClusterPorts } from '../host/cluster-ports/index.ts';
 import { type Config, effectiveConfig } from '../base/config/index.ts';
 import type { ContainerDns, createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
-import type { Clock, Logger, LogLevel } from '../base/interfaces/index.ts';
+import { type Clock, type Logger, type LogLevel, sleep } from '../base/interfaces/index.ts';
 import { hostPort, multiErrorText, type CacheGeneration } from '../base/lib/index.ts';
 import type { Registrator } from '../host/registrator/index.ts';
 import type { VirtualAddresses } from '../host/virtual-addresses/index.ts';
@@ -44,6 +44,10 @@ import type { Watches } from './watches.ts';
 
 /** The maximum wait for the first container scan before the usage hint is printed, in ms. */
 const firstScanTimeoutMs = 3000;
+/** How long the image retries `-join`, in ms. Compose does not wait until the other agent listens. */
+const startJoinRetryMs = 20_000;
+/** The pause between those attempts, in ms. */
+const startJoinPauseMs = 1000;
 
 /** The components that the lifecycle starts and stops. */
 export interface Components {
@@ -88,6 +92,7 @@ export class AgentLifecycle {
   readonly #setLogLevel: (level: LogLevel) => void;
   readonly #httpOptions: (config: Config) => HttpOptions;
   readonly #print: (line: string) => void;
+  readonly #retriesStartJoin: boolean;
   readonly #exited: Promise<number>;
   #resolveExit: (code: number) => void = () => undefined;
   /** Whether the agent is stopping. While this is true, the remaining start-up steps are skipped. */
@@ -109,6 +114,8 @@ export class AgentLifecycle {
     readonly httpOptions: (config: Config) => HttpOptions;
     /** Prints a status line for interactive users between the log lines. */
     readonly print: (line: string) => void;
+    /** Whether a failed `-join` is retried briefly before it aborts the start. */
+    readonly retriesStartJoin?: boolean;
   }) {
     this.#settings = dependencies.settings;
     this.#logger = dependencies.logger;
@@ -116,6 +123,7 @@ export class AgentLifecycle {
     this.#setLogLevel = dependencies.setLogLevel;
     this.#httpOptions = dependencies.httpOptions;
     this.#print = dependencies.print;
+    this.#retriesStartJoin = dependencies.retriesStartJoin ?? false;
     this.#exited = new Promise((resolve) => (this.#resolveExit = resolve));
   }
 
@@ -344,7 +352,7 @@ export class AgentLifecycle {
     if (!this.#stopping) for (const join of joins) join.start();
   }
 
-  /** Makes the single attempt of `-join` and `-join-wan`. @throws Error if it fails, which aborts the start. */
+  /** Joins the addresses of `-join` and `-join-wan`. @throws Error if that fails, which aborts the start. */
   async #startJoins({ membership, role }: Components): Promise<void> {
     const { start, startWan } = this.#settings.config.join;
     for (const [addresses, wan] of [
@@ -354,7 +362,13 @@ export class AgentLifecycle {
       if (addresses.length === 0) continue;
       await role.readyToJoin;
       this.#print('==> Joining cluster...');
-      const { joined, errors } = await membership.join(addresses, { wan });
+      const deadlineMs = this.#clock.monotonicMs() + (this.#retriesStartJoin ? startJoinRetryMs : 0);
+      let { joined, errors } = await membership.join(addresses, { wan });
+      while (joined === 0 && this.#clock.monotonicMs() < deadlineMs) {
+        await sleep(this.#clock, startJoinPauseMs);
+        if (this.#stopping) return;
+        ({ joined, errors } = await membership.join(addresses, { wan }));
+      }
       if (joined === 0) throw new Error(multiErrorText(errors));
       this.#print(`    Join completed. Synced with ${joined} initial agents`);
     }

@@ -53,6 +53,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'e2e/write-fuzz.',
     'engine/calls-by-name/cluster.',
     'engine/calls-by-name/removed-services.',
+    'engine/compatible-image.',
     'engine/deployment/installed-command.',
     'engine/deployment/relative-paths.',
     'engine/deployment/ssh-settings.',

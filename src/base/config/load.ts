@@ -38,6 +38,8 @@ export interface LoadedConfig {
   /** Warnings for the log, or for the stderr of `validate`. */
   readonly warnings: readonly string[];
   readonly restartSettings: RestartSettings;
+  /** The values of `data_dir` in all files, including overridden ones. */
+  readonly dataDirsOfFiles: readonly string[];
   /** Returns the source location of a setting path such as `services[2]`, or "" if no file sets it. */
   readonly locationOf: (key: string) => string;
   /** Redacts the values of the `-hcl-env` fragments in a message, because they may be secrets. */
@@ -68,6 +70,7 @@ export function* loadConfigSliced({
     fromFiles.push(yield* parseConfigFileSliced(file, file.format, origins, warn));
     yield;
   }
+  const dataDirsOfFiles = fromFiles.flatMap(({ data_dir }) => data_dir || []);
   const fromFragments: RawConfig[] = [];
   for (const text of flags.hcl ?? []) {
     fromFragments.push(yield* parseConfigFileSliced({ path: '-hcl', text }, 'hcl', origins, warn));
@@ -93,7 +96,7 @@ export function* loadConfigSliced({
     const conversions = new Conversions(host, given, origins);
     const input = { settings: withTlsBlock(settings), devMode, secret, host, conversions, warn: warnAt };
     const config = yield* buildConfigSliced(input);
-    return { config, warnings, restartSettings: restartSettingsOf(settings), locationOf, redact };
+    return { config, warnings, restartSettings: restartSettingsOf(settings), dataDirsOfFiles, locationOf, redact };
   } catch (error) {
     throw error instanceof ConfigError ? withLocation(error, { locationOf, redact }) : error;
   }

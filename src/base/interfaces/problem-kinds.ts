@@ -130,6 +130,13 @@ const kinds = {
   reload_failed: { title: 'Configuration reload failed', severity: 'warning', affectsCalls: 'none' },
   /** A template in a listen address returned nothing at start-up. The subject is the setting. */
   listen_address_missing: { title: 'Listen address is missing', severity: 'warning', affectsCalls: 'none' },
+  /** The agent's container has a mounted data directory that does not get its state. The subject is the directory. */
+  data_directory_unused: {
+    title: 'Mounted data directory is not used',
+    severity: 'warning',
+    affectsCalls: 'none',
+    isAdvisory: true,
+  },
   /** The services have a detected public address, although other hosts have private ones. */
   public_address: {
     title: 'Services use a public address',

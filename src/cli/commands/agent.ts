@@ -4,8 +4,8 @@ import { hasHelpFlag, type Command, formatHelp, formatFlagError } from '../comma
 const summary = 'Run an agent';
 
 /**
- * One line of help for each flag. The first seven flags select the configuration sources, and each of the others sets a
- * configuration key.
+ * One line of help for each flag. The first seven flags select the configuration sources, and each of the others except
+ * `-print-data-dir` sets a configuration key.
  */
 const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   dev: 'Run a single in-memory server for development. No state is saved.',
@@ -38,7 +38,7 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   'grpc-port': 'Accepted for compatibility. The agent has no gRPC listener.',
   'http-port': 'HTTP port, or -1 to disable HTTP. Default: 8500.',
   'https-port': 'HTTPS port. Default: disabled.',
-  join: 'Address of an agent to join at startup. Startup fails if no address can be joined.',
+  join: 'Address of an agent to join at startup. Startup fails if no address can be joined; the image first retries for 20 seconds.',
   'join-wan': 'Address of a server in another datacenter to join at startup.',
   'log-file': 'Write logs to this file in addition to standard output.',
   'log-json': 'Write logs as JSON.',
@@ -76,6 +76,9 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   ui: 'Serve the web UI.',
   'ui-content-path': 'URL path of the web UI. Default: /ui/.',
   'ui-dir': 'Directory with a custom web UI to serve instead of the built-in one.',
+  'auto-reload-config': 'Accepted for compatibility. Run "portolan reload" instead.',
+  'grpc-tls-port': 'Accepted for compatibility. The agent has no gRPC listener.',
+  'print-data-dir': 'Print the data directory that the agent would use, and exit.',
   registrator: 'Register the ports of Docker containers as services.',
   'virtual-addresses': 'Let programs connect to NAME.virtual.consul on any TCP port. Needs nft and CAP_NET_ADMIN.',
   'container-dns': "Serve DNS to containers on port 53 of the default bridge's gateway. Needs CAP_NET_BIND_SERVICE.",

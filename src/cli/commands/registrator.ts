@@ -59,7 +59,7 @@ export const registrator = command({
     'retry-attempts': {
       kind: 'int',
       value: 'N',
-      help: 'Number of times to retry the connection to the agent at startup, or -1 for unlimited. Default: 0.',
+      help: 'Number of times to retry the connection to the agent at startup, or -1 for unlimited. Default: 0, or 30 in the images.',
     },
     'retry-interval': {
       kind: 'int',

@@ -11,7 +11,7 @@ export const environmentTable = sections('##', environmentHelp, (variables) =>
   ),
 );
 
-const scripts = textOf(['docker/entrypoint.sh', 'docker/portolan.sh', 'ecs/user-data.sh']);
+const scripts = textOf(['docker/entrypoint.sh', 'docker/compat-agent.sh', 'docker/portolan.sh', 'ecs/user-data.sh']);
 const clientOptions = textOf(['src/api-client/client-options.ts']);
 
 const used = [
@@ -21,7 +21,7 @@ const used = [
     `PORTOLAN_${name}`,
     `CONSUL_${name}`,
   ]),
-  ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+):[-=]/g),
+  ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+)(?::[-=]|\+set)/g),
   ...relevantVariables,
   // These variables are listed by hand because the searches above cannot find them. A dependency reads the first two,
   // and the source builds the other names at run time.

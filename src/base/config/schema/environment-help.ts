@@ -95,6 +95,13 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_RESIDENT_CHECK_SHELL: 'With `true`, the agent has the setting `performance.resident_check_shell`.',
     PORTOLAN_STAY_OUT_AFTER_LEAVE:
       'With `true`, as in `compose/host`, a container whose agent was told to leave starts no agent until it is recreated.',
+    CONSUL_DATA_DIR: 'The directory that the agent uses for its data if it is mounted. The default is `/consul/data`.',
+    PORTOLAN_COMPAT: 'The image `portolan-compat` sets it to `true`. Only that image reads the following variables.',
+    CONSUL_CONFIG_DIR: 'The directory of configuration files. The default is `/consul/config`.',
+    'CONSUL_UID, CONSUL_GID':
+      "The numeric user and group of the agent. The default is the data directory's owner, or 8500 if that is root.",
+    CONSUL_DISABLE_PERM_MGMT:
+      "If it is set, no owner changes, and the agent runs as the container's user, even as root.",
   },
   'ECS user data script': {
     PORTOLAN_IMAGE: "The agent's image. The default is `portolan`.",

@@ -69,6 +69,9 @@ export const agentFlags = {
   ui: 'bool',
   'ui-content-path': 'string',
   'ui-dir': 'string',
+  // Newer Consul versions have these flags.
+  'auto-reload-config': 'bool',
+  'grpc-tls-port': 'int',
   // These flags are specific to Portolan.
   registrator: 'bool',
   'docker-host': 'list',
@@ -76,6 +79,7 @@ export const agentFlags = {
   'container-dns': 'bool',
   'hcl-env': 'list',
   'cluster-secret-file': 'string',
+  'print-data-dir': 'bool',
 } as const satisfies FlagTable;
 
 export type AgentFlags = FlagValues<typeof agentFlags>;
@@ -89,6 +93,7 @@ const flagKeys: Readonly<Record<string, string>> = {
   client: 'client_addr',
   'dns-port': 'ports.dns',
   'grpc-port': 'ports.grpc',
+  'grpc-tls-port': 'ports.grpc_tls',
   'http-port': 'ports.http',
   'https-port': 'ports.https',
   join: 'start_join',
@@ -108,7 +113,7 @@ const flagKeys: Readonly<Record<string, string>> = {
   'virtual-addresses': 'virtual_addresses.enabled',
 };
 
-const sourceFlags = new Set([
+const flagsWithoutKey = new Set([
   'dev',
   'config-file',
   'config-dir',
@@ -116,6 +121,7 @@ const sourceFlags = new Set([
   'hcl',
   'hcl-env',
   'cluster-secret-file',
+  'print-data-dir',
 ]);
 
 /**
@@ -127,7 +133,7 @@ export function settingsOfFlags(flags: AgentFlags): { readonly lists: RawConfig;
   const lists: RawConfig = {};
   const scalars: RawConfig = {};
   for (const [name, value] of Object.entries(flags)) {
-    if (sourceFlags.has(name)) continue;
+    if (flagsWithoutKey.has(name)) continue;
     const isList = Array.isArray(value) && name !== 'allow-write-http-from';
     setValueAt(isList ? lists : scalars, flagKeys[name] ?? name.replaceAll('-', '_'), value);
   }

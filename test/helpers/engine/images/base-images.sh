@@ -40,7 +40,8 @@ root=$work/node
 # shellcheck disable=SC2016
 archive=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
 [ -n "$archive" ] || { echo 'apt knows no Debian archive; run apt-get update' >&2; exit 1; }
-mmdebstrap --quiet --variant=essential --include=libstdc++6,tini,nftables,iptables,iproute2 --skip=output/dev \
+mmdebstrap --quiet --variant=essential --skip=output/dev \
+  --include=libstdc++6,tini,nftables,iptables,iproute2,curl,jq,ca-certificates \
   --aptopt='APT::Sandbox::User "root"' --dpkgopt=force-unsafe-io bookworm "$root" "deb $archive bookworm main"
 # Every engine suite loads this image, so files that no test reads are removed.
 rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$root"/usr/share/man \
@@ -49,7 +50,7 @@ rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$r
   "$root"/var/cache/* "${root:?}"/dev/*
 (cd "$work" && npm pack --silent "node-linux-$arch@24" >/dev/null && tar -xzf node-linux-*.tgz package/bin/node)
 install -m 0755 "$work/package/bin/node" "$root/usr/local/bin/node"
-# The real image lacks these programs. The tests use them to inspect containers, and the agent must not depend on them.
+# The default image links only wget to BusyBox. The tests inspect containers with the others, and the agent must not need them.
 cp "$(command -v busybox)" "$root/usr/local/bin/busybox"
 for applet in httpd killall nc nslookup ping ps wget; do ln -s busybox "$root/usr/local/bin/$applet"; done
 tar -C "$root" -cf "$work/node.tar" .

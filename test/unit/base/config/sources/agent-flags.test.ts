@@ -15,7 +15,7 @@ const specs: Readonly<Record<string, Spec>> = {
 const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env', 'cluster-secret-file'];
 
 describe('settingsOfFlags', () => {
-  test.each(Object.entries(agentFlags).filter(([name]) => !sources.includes(name)))(
+  test.each(Object.entries(agentFlags).filter(([name]) => !sources.includes(name) && name !== 'print-data-dir'))(
     'the flag -%s sets a configuration key of the same type',
     (name, kind: FlagKind) => {
       const { lists, scalars } = settingsOfFlags({ [name]: samples[kind as keyof typeof samples] });

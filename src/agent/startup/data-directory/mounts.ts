@@ -1,0 +1,25 @@
+/** Finds the mounts of the agent's container in `/proc/self/mountinfo`. */
+
+export interface Mount {
+  /** The path in the container. */
+  readonly target: string;
+  /** Whether it is a volume without a name, such as the one that the engine creates for the image's `VOLUME`. */
+  readonly isAnonymous: boolean;
+  readonly isInMemory: boolean;
+}
+
+/** Docker, Podman and containerd store an anonymous volume in a directory whose name is its random ID. */
+const anonymousSource = /\/[0-9a-f]{64}(?:\/_data)?$/;
+
+/** Returns whether an absolute path is the directory or is below it. */
+export const isWithin = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`);
+
+/** Returns the mount that contains an absolute path, or undefined if the path is in the root file system. */
+export function mountOf(mountinfo: string, path: string): Mount | undefined {
+  const mounts = mountinfo.split('\n').flatMap((line): Mount[] => {
+    const [source = '', target = '/'] = line.split(' ').slice(3);
+    if (target === '/' || !isWithin(path, target)) return [];
+    return [{ target, isAnonymous: anonymousSource.test(source), isInMemory: line.includes(' - tmpfs ') }];
+  });
+  return mounts.toSorted((a, b) => a.target.length - b.target.length).at(-1);
+}

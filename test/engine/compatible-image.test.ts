@@ -1,0 +1,186 @@
+// Runs the kinds of Compose files that are written for the images of Consul and registrator.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
+
+const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
+const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };
+const patience = { timeout: 90_000, interval: 500 };
+const server = 'agent -server -bootstrap-expect=1';
+const compat = 'portolan-compat';
+
+describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 240_000 }, () => {
+  let build: BuildEngine;
+  let folder: string;
+
+  beforeAll(async () => {
+    build = await BuildEngine.start({ agentImage: 'cached' });
+    for (const target of ['compat', 'registrator']) {
+      await build.cli(['build', `--tag=portolan-${target}`, `--target=${target}`, '.'], {
+        env: { DOCKER_BUILDKIT: '0' },
+      });
+    }
+  }, 480_000);
+  afterAll(() => build?.engine.close());
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'portolan-compatible-'));
+  });
+  afterEach(async () => {
+    await compose('down', '--volumes', '--timeout=0');
+    rmSync(folder, { recursive: true });
+  }, 60_000);
+
+  const compose = (...args: string[]): Promise<string> =>
+    build.cli(['compose', '-p', 'test', ...args], { cwd: folder });
+  const inside = (service: string, script: string): Promise<string> =>
+    build.engine.api.exec(`test-${service}-1`, ['sh', '-c', script]);
+  const logOf = (service: string): Promise<string> => build.engine.api.logs(`test-${service}-1`);
+  const request = (path: string, options = ''): Promise<string> =>
+    inside('a', `curl -fsS ${options} localhost:8500/v1/${path}`);
+  const putKey = (): Promise<void> => expect.poll(() => request('kv/key', '-XPUT -dkept'), patience).toBe('true');
+  const expectKey = (): Promise<void> => expect.poll(() => request('kv/key?raw'), patience).toBe('kept');
+  const userOfAgent = (): Promise<string> => inside('a', 'grep ^Uid /proc/$(busybox pidof node)/status | cut -f2');
+
+  function write(path: string, content: object): void {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), JSON.stringify(content));
+  }
+
+  async function up(services: Readonly<Record<string, object>>, subnet = '10.86.0.0/24'): Promise<void> {
+    const networks = { default: { ipam: { config: [{ subnet }] } } };
+    write('compose.yaml', { services, networks, volumes: { a: {}, b: {}, c: {} } });
+    await compose('up', '-d');
+  }
+
+  test.each([
+    ['a volume and a read-only root', { command: server, volumes: ['a:/consul/data'], read_only: true }],
+    ['a volume at /consul and the word consul', { command: `consul ${server}`, volumes: ['a:/consul'] }],
+    ['a shell', { command: `sh -c "consul ${server} -data-dir=/consul/data"`, volumes: ['a:/consul/data'] }],
+    [
+      "root's directory and a read-only root",
+      { image: compat, command: server, volumes: ['./data:/consul/data'], read_only: true },
+    ],
+    [
+      "root's directory at /consul and a shell",
+      { image: compat, command: `/bin/sh -c "true && consul ${server}"`, volumes: ['./data:/consul'] },
+    ],
+    [
+      'the entry point consul and data_dir in a file',
+      {
+        image: compat,
+        entrypoint: 'consul',
+        command: `${server} -config-dir=/config`,
+        volumes: ['./config:/config:ro', 'a:/var/lib/consul'],
+      },
+    ],
+  ])('with %s, an unprivileged agent keeps a key through down and up', async (_, service) => {
+    write('config/agent.json', { data_dir: '/var/lib/consul' });
+    await up({ a: { image: 'portolan', ...service } });
+    await putKey();
+    expect(await userOfAgent()).toBe('8500');
+    await compose('down');
+    await compose('up', '-d');
+    await expectKey();
+    await inside('a', 'consul members && consul reload && wget -q --spider http://localhost:8500/v1/status/leader');
+    expect(await logOf('a')).not.toMatch(/data_directory_unused|only after a restart/);
+  });
+
+  test('three servers that use -join keep a key when their names and addresses change', async () => {
+    const command = 'agent -server -bootstrap-expect=3';
+    const services = {
+      a: { image: compat, command: `sh -c "sleep 3; consul ${command}"`, volumes: ['a:/consul/data'] },
+      b: { image: compat, command: `${command} -join=a`, volumes: ['b:/consul/data'] },
+      c: { image: 'portolan', command: `${command} -join=a`, volumes: ['c:/consul/data'] },
+    };
+    await up(services);
+    await putKey();
+    await compose('down');
+    await up(services, '10.86.1.0/24');
+    await expectKey();
+    await expect.poll(() => request('status/peers'), patience).toMatch(/^\[("10\.86\.1\.\d+:8300",?){3}\]$/);
+  });
+
+  test("the variables select the directories and the user, who can use the host's port 53", async () => {
+    write('config/agent.json', { ports: { dns: 53 } });
+    const environment = {
+      CONSUL_DATA_DIR: '/data',
+      CONSUL_CONFIG_DIR: '/config',
+      CONSUL_UID: '100',
+      CONSUL_GID: '1000',
+    };
+    const volumes = ['./data:/data', './config:/config'];
+    await up({
+      a: { image: compat, command: `${server} -bind=127.0.0.1`, network_mode: 'host', environment, volumes },
+    });
+    await expect
+      .poll(() => inside('a', 'nslookup -type=a consul.service.consul 127.0.0.1'), patience)
+      .toMatch(/consul\.service\.consul\nAddress: 127\.0\.0\.1/);
+    expect(statSync(join(folder, 'data/raft'))).toMatchObject({ uid: 100, gid: 1000 });
+  });
+
+  test('a registrator waits for its agent', async () => {
+    const volumes = [`${build.socket}:/tmp/docker.sock`];
+    const services = {
+      registrator: { image: 'portolan-registrator', command: '-internal consul://a:8500', volumes },
+      web: { image: 'acme/one' },
+    };
+    await up(services);
+    await expect.poll(() => logOf('registrator'), patience).toContain('Agent is unreachable; retrying');
+    await up({ ...services, a: { image: compat } });
+    await expect.poll(() => request('catalog/services'), patience).toContain('"one"');
+  });
+
+  test("the default image leaves root's directory unchanged and warns, and its state takes precedence later", async () => {
+    const service = { command: server, volumes: ['./data:/consul/data'] };
+    await up({ a: { image: 'portolan', ...service } });
+    await putKey();
+    expect(await logOf('a')).toContain('User 8500 cannot write to the mount');
+    expect(await inside('a', 'portolan doctor')).toContain('/consul/data is mounted');
+    await up({ a: { image: compat, ...service } });
+    await expectKey();
+    expect(await logOf('a')).toContain('already has state');
+    expect(statSync(join(folder, 'data')).uid).toBe(0);
+  });
+
+  test.each([
+    ['an empty named volume', { volumes: ['a:/consul/data', 'b:/portolan/data'] }],
+    ['a flag', { command: `${server} -data-dir=/portolan/data` }],
+    ['a variable', { environment: { CONSUL_LOCAL_CONFIG: '{"data_dir": "/portolan/data"}' } }],
+  ])('%s selects /portolan/data despite a volume at /consul/data', async (_, service) => {
+    await up({ a: { image: 'portolan', command: server, volumes: ['a:/consul/data'], ...service } });
+    await expect.poll(() => logOf('a'), patience).toContain('the agent stores its state in /portolan/data');
+    expect(await inside('a', 'ls -A /consul/data')).toBe('');
+  });
+
+  test.skipIf('reason' in consul)("no image changes a Consul server's data", async () => {
+    await importPrograms(build.engine, 'consul', { programs: 'binary' in consul ? [consul.binary] : [] });
+    const volumes = ['./data:/consul/data'];
+    const explicit = `${server} -data-dir=/consul/data`;
+    await up({ a: { image: 'consul', command: `consul ${explicit} -hcl=disable_update_check=true`, volumes } });
+    await expect.poll(() => logOf('a'), patience).toContain('cluster leadership acquired');
+    await compose('down');
+    const fingerprint = (): string =>
+      execFileSync('sh', ['-c', 'tar -c data | sha256sum'], { cwd: folder, encoding: 'utf8' });
+    const before = fingerprint();
+
+    const starting = { a: { image: 'portolan', command: server, volumes, user: '0' } };
+    const exiting = {
+      b: { image: 'portolan', command: explicit, volumes, user: '0' },
+      c: { image: compat, command: server, volumes },
+      d: { image: compat, command: explicit, volumes },
+    };
+    await up({ ...starting, ...exiting });
+    await putKey();
+    for (const name of Object.keys(exiting)) expect(await build.engine.docker('wait', `test-${name}-1`)).toBe('1');
+    for (const name of Object.keys({ ...starting, ...exiting })) {
+      expect(await logOf(name)).toMatch(/data of a Consul server.*docs\/guides\/migration\.md/);
+    }
+    expect(fingerprint()).toBe(before);
+  });
+});

@@ -1,0 +1,64 @@
+// Follows the guide that adds an agent to a Compose project, in two projects side by side.
+import { execFile } from 'node:child_process';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { dockerConfigDir, engineEnv } from '../helpers/engine/engine-programs.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
+
+const run = promisify(execFile);
+const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
+const projects = [
+  { name: 'first', subnet: '10.85.0.', port: 8500 },
+  { name: 'second', subnet: '10.85.1.', port: 8501 },
+];
+
+test.skipIf(skip)(
+  'each project registers, checks and resolves only its own services',
+  { timeout: 300_000 },
+  async () => {
+    const { engine, socketDir } = await BuildEngine.start({ agentImage: 'cached' });
+    const folder = await mkdtemp(join(tmpdir(), 'portolan-project-'));
+    onTestFinished(async () => {
+      await engine.close();
+      await rm(folder, { recursive: true });
+    });
+    const env = { ...engineEnv(engine.kind), DOCKER_CONFIG: dockerConfigDir, DOCKER_HOST: engine.host };
+    async function inProject(name: string, script: string): Promise<string> {
+      const running = run('nsenter', [`--net=${engine.netns}`, 'sh', '-ec', script], { cwd: join(folder, name), env });
+      running.child.stdin?.end();
+      return (await running).stdout;
+    }
+
+    const page = await readFile(join(repository, 'docs/guides/compose-project.md'), 'utf8');
+    const file = /```yaml\n([^]*?)```/.exec(page)![1]!.replace('/var/run:', `${socketDir}:`);
+    const [start, separate] = commandBlocks(page);
+    await engine.docker('tag', 'acme/one', 'nginx');
+    for (const { name } of projects) {
+      await mkdir(join(folder, name));
+      await writeFile(join(folder, name, 'compose.yaml'), file);
+    }
+    await inProject('second', separate!.code);
+    await Promise.all(projects.map(({ name }) => inProject(name, start!.code)));
+
+    for (const { name, subnet, port } of projects) {
+      const get = (path: string): Promise<string> =>
+        inProject(name, `curl -fsS --noproxy '*' 127.0.0.1:${port}${path}`);
+      const instances = JSON.parse(await get('/v1/health/service/web?passing')) as { Service: { Address: string } }[];
+      expect(instances).toMatchObject([
+        {
+          Service: { Address: expect.stringContaining(subnet), Port: 80 },
+          Checks: expect.arrayContaining([expect.objectContaining({ Type: 'tcp' })]),
+        },
+      ]);
+      const answer = await inProject(name, 'docker compose exec web nslookup -type=a web.service.consul');
+      expect(answer).toContain(`Address: ${instances[0]!.Service.Address}\n`);
+      expect(await get('/ui/')).toContain('<title>');
+      expect(await inProject(name, 'docker compose exec portolan portolan doctor')).toContain('No problems found');
+    }
+  },
+);
