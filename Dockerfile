@@ -20,9 +20,8 @@ RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh
 FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
 # reap the orphaned processes of script checks. Virtual addresses need nft, iptables for their rule in Docker's chain
-# DOCKER-USER, and iproute2 for `ip` and `bridge`. The health checks of Compose files use curl and wget. The latter is
-# BusyBox's, because GNU's `--spider` sends HEAD, which the API rejects. The base image's package managers are removed
-# because they are unused and increase the attack surface.
+# DOCKER-USER, and iproute2 for `ip` and `bridge`. The health checks of Compose files use curl and BusyBox's wget.
+# The base image's package managers are removed because they are unused and increase the attack surface.
 RUN set -e; \
     { command -v tini && command -v nft && command -v iptables && command -v bridge && \
       command -v curl && command -v busybox; } >/dev/null || { \
@@ -30,7 +29,6 @@ RUN set -e; \
       apt-get install -y --no-install-recommends tini nftables iptables iproute2 curl busybox; \
       rm -rf /var/lib/apt/lists/*; \
     }; \
-    ln -sf "$(command -v busybox)" /usr/bin/wget; \
     rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack \
       /usr/local/bin/yarn /usr/local/bin/yarnpkg /opt/yarn-*
 COPY --from=build /build/docker/passwd /build/docker/group /etc/
@@ -46,12 +44,13 @@ COPY --from=build /build/docker/dev.json /build/docker/data-dir.json /portolan/d
 COPY --from=build /build/docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY --from=build /build/docker/drop-root.sh /usr/local/bin/portolan-drop-root
 COPY --from=build /build/docker/portolan.sh /usr/local/bin/portolan
-COPY --from=build /build/docker/alias.sh /usr/local/lib/portolan/alias.sh
+COPY --from=build /build/docker/alias.sh /build/docker/wget.sh /usr/local/lib/portolan/
 # A new named volume gets the owner of the directory on which it is mounted. /consul/data is not declared as a volume,
 # because the agent uses it only if the user has mounted it.
 RUN install -d -o 8500 -g 8500 /portolan/data /portolan/config /consul /consul/data /consul/config && \
     ln -s /usr/local/lib/portolan/alias.sh /bin/consul && \
     ln -s /usr/local/lib/portolan/alias.sh /bin/registrator && \
+    ln -sf /usr/local/lib/portolan/wget.sh /usr/bin/wget && rm -f /usr/local/bin/wget && \
     cp /usr/local/bin/portolan-entrypoint /usr/local/bin/docker-entrypoint.sh
 # These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
 # Failures are ignored because the program also works without the cache.
@@ -100,6 +99,8 @@ RUN set -e; \
     echo 'consul:x:8500:8500:consul:/consul:/bin/sh' >>/etc/passwd; \
     echo 'consul:x:8500:' >>/etc/group
 COPY --from=build /build/docker/compat-agent.sh /usr/local/bin/portolan-compat-agent
+# Compose starts all agents at once, so the first join often fails. These defaults repeat it sooner.
+COPY --from=build /build/docker/compat.json /portolan/defaults/image.json
 ENV PORTOLAN_COMPAT=true
 EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp
 # The default check would fail in a container that moves the HTTP API or runs only a script.

@@ -54,14 +54,14 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
 
   async function up(services: Readonly<Record<string, object>>, subnet = '10.86.0.0/24'): Promise<void> {
     const networks = { default: { ipam: { config: [{ subnet }] } } };
-    write('compose.yaml', { services, networks, volumes: { a: {}, b: {}, c: {} } });
+    write('compose.yaml', { services, networks, volumes: { 'data-a': {}, 'data-b': {}, 'data-c': {} } });
     await compose('up', '-d');
   }
 
   test.each([
-    ['a volume and a read-only root', { command: server, volumes: ['a:/consul/data'], read_only: true }],
-    ['a volume at /consul and the word consul', { command: `consul ${server}`, volumes: ['a:/consul'] }],
-    ['a shell', { command: `sh -c "consul ${server} -data-dir=/consul/data"`, volumes: ['a:/consul/data'] }],
+    ['a volume and a read-only root', { command: server, volumes: ['data-a:/consul/data'], read_only: true }],
+    ['a volume at /consul and the word consul', { command: `consul ${server}`, volumes: ['data-a:/consul'] }],
+    ['a shell', { command: `sh -c "consul ${server} -data-dir=/consul/data"`, volumes: ['data-a:/consul/data'] }],
     [
       "root's directory and a read-only root",
       { image: compat, command: server, volumes: ['./data:/consul/data'], read_only: true },
@@ -76,7 +76,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
         image: compat,
         entrypoint: 'consul',
         command: `${server} -config-dir=/config`,
-        volumes: ['./config:/config:ro', 'a:/var/lib/consul'],
+        volumes: ['./config:/config:ro', 'data-a:/var/lib/consul'],
       },
     ],
   ])('with %s, an unprivileged agent keeps a key through down and up', async (_, service) => {
@@ -94,9 +94,9 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
   test('three servers that use -join keep a key when their names and addresses change', async () => {
     const command = 'agent -server -bootstrap-expect=3';
     const services = {
-      a: { image: compat, command: `sh -c "sleep 3; consul ${command}"`, volumes: ['a:/consul/data'] },
-      b: { image: compat, command: `${command} -join=a`, volumes: ['b:/consul/data'] },
-      c: { image: 'portolan', command: `${command} -join=a`, volumes: ['c:/consul/data'] },
+      a: { image: compat, command: `sh -c "sleep 3; consul ${command}"`, volumes: ['data-a:/consul/data'] },
+      b: { image: compat, command: `${command} -join=a`, volumes: ['data-b:/consul/data'] },
+      c: { image: 'portolan', command: `${command} -join=a`, volumes: ['data-c:/consul/data'] },
     };
     await up(services);
     await putKey();
@@ -149,11 +149,11 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
   });
 
   test.each([
-    ['an empty named volume', { volumes: ['a:/consul/data', 'b:/portolan/data'] }],
+    ['an empty named volume', { volumes: ['data-a:/consul/data', 'data-b:/portolan/data'] }],
     ['a flag', { command: `${server} -data-dir=/portolan/data` }],
     ['a variable', { environment: { CONSUL_LOCAL_CONFIG: '{"data_dir": "/portolan/data"}' } }],
   ])('%s selects /portolan/data despite a volume at /consul/data', async (_, service) => {
-    await up({ a: { image: 'portolan', command: server, volumes: ['a:/consul/data'], ...service } });
+    await up({ a: { image: 'portolan', command: server, volumes: ['data-a:/consul/data'], ...service } });
     await expect.poll(() => logOf('a'), patience).toContain('the agent stores its state in /portolan/data');
     expect(await inside('a', 'ls -A /consul/data')).toBe('');
   });
