@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2154,SC2034
 # The commands of cluster.sh for applications. docs/reference/deployments.md describes them.
 #
-# The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which makes all
-# decisions (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
+# The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which decides
+# what changes (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
 # folder `application`. Afterwards, a new report and a new plan decide the exit code.
 
 # shellcheck source=deploy/application/options.sh
@@ -35,6 +35,10 @@ source "$repository/deploy/application/data.sh"
 source "$repository/deploy/application/contents.sh"
 # shellcheck source=deploy/application/steps.sh
 source "$repository/deploy/application/steps.sh"
+# shellcheck source=deploy/application/waiting.sh
+source "$repository/deploy/application/waiting.sh"
+# shellcheck source=deploy/application/legacy-waiting.sh
+source "$repository/deploy/application/legacy-waiting.sh"
 # shellcheck source=deploy/application/connections.sh
 source "$repository/deploy/application/connections.sh"
 # shellcheck source=deploy/application/proxies.sh

@@ -1,14 +1,6 @@
 # shellcheck shell=bash disable=SC2154,SC2086,SC2034
 # The steps that change containers. Names of containers contain no spaces, and are split into words on purpose.
 
-# The shortest and the longest time for one question to an agent about a container's health, in seconds.
-attempt_s_min=2
-attempt_s_max=64
-# The time that the agent's checks get after a healthcheck has taken longer than the default timeout, in seconds.
-after_start_s=30
-# The time after which a wait prints its reason once, in seconds. Most containers are ready before.
-wait_notice_s=20
-
 # The service and the host that the steps work on, and the one-off container that tries its new version.
 host='' service='' trial=''
 # Each holds a host and the names of containers.
@@ -17,17 +9,9 @@ kept='' initially_kept='' drained=''
 advice='' return_checks=''
 # The steps that give the kept containers their names and restart policies again, the last change first.
 undo_steps=''
-# If this is set, a new container has failed once it is unhealthy, or has restarted so often.
-restarts_max=''
 is_interrupted=''
 # The time at which the current row of the plan began.
 begun_s=''
-
-state_format='{{.Name}} is {{.State.Status}}{{if not .State.Running}} with code {{.State.ExitCode}}{{end}}'
-state_format+=', {{.RestartCount}} restarts{{with index .State "Health"}}, {{.Status}}{{end}}'
-# Prints the last output of a failing healthcheck.
-# shellcheck disable=SC2016
-health_format='{{with index .State "Health"}}{{$output := ""}}{{range .Log}}{{$output = .Output}}{{end}}{{if ne .Status "healthy"}}{{$output}}{{end}}{{end}}'
 
 # SIGKILL ends only the process that the user has started, which is this script or the installed command.
 stop_if_interrupted() {
@@ -51,13 +35,12 @@ step_begin() {
   stop_if_interrupted
   require_lock
   host=$1 service=$3 trial='' advice='' drained='' return_checks='' networks='' proxies='' origin_folder='' restarts_max=''
-  begun_s=$SECONDS
+  tolerance='' begun_s=$SECONDS
   say "$host: $service: $4"
 }
 
 step_keep() { kept=$* initially_kept=$*; }
 step_commit() { kept='' trial='' undo_steps=''; }
-step_fail_early() { require_numbers "$1" && restarts_max=$1; }
 step_advise() { advice=$1; }
 # The variable `line` of run_steps has the words that are still escaped.
 step_on_return() { return_checks+=${line#* }$'\n'; }
@@ -142,84 +125,6 @@ step_drain() {
     *) die "$output" ;;
   esac
   [ -z "$kept" ] || stop_if_interrupted
-}
-
-# Waits until the new containers meet a condition, and have not changed their state for some seconds. After a failure,
-# it prints their logs. Usage: step_await CONDITION STABLE_SECONDS
-step_await() {
-  local new name
-  require_numbers "$2"
-  new=$(new_containers)
-  [ -n "$new" ] || die "$service has no new container on $host"
-  if await_condition "$@" $new; then return; fi
-  for name in $new; do print_evidence "$name"; done
-  exit 1
-}
-
-# A failed container is removed, so the user cannot inspect it later. Usage: print_evidence CONTAINER
-print_evidence() {
-  local output
-  output=$(on "$host" inspect --format "$health_format" "$1") || true
-  [ -z "$output" ] || echo "The healthcheck of $1 printed: $output"
-  on "$host" logs --tail=20 "$1" || true
-}
-
-# Usage: step_await_previous HOST CONDITION CONTAINER...
-step_await_previous() { host=$1 await_condition "$2" 0 "${@:3}" || exit 1; }
-
-# Usage: await_condition CONDITION STABLE_SECONDS CONTAINER...
-await_condition() {
-  local condition=$1 stable_s=$2 states previous='' since asked reason attempt_s=$attempt_s_min deadline=$((SECONDS + timeout_s + $2))
-  local start_s=$SECONDS has_notice=''
-  shift 2
-  while stop_if_interrupted; do
-    # Only the time between two inspections counts as stable. A container can crash while a slow agent is asked.
-    asked=$SECONDS
-    states=$(on "$host" inspect --format "$state_format" "$@" | sed 's|^/||') || return
-    [ "$states" = "$previous" ] || since=$SECONDS previous=$states
-    reason=$states
-    if [[ $condition == *completed ]] && all_match 'is exited with code 0' "$states"; then
-      return
-    elif [[ $states =~ is\ exited\ with\ code\ [1-9] || $condition != *completed && $states == *'is exited'* ]]; then
-      break
-    elif [ -n "$restarts_max" ] && has_failed "$states"; then
-      break
-    elif [ "$condition" != completed ] && all_match 'is running.* restarts(, healthy)?$' "$states"; then
-      reason=$(agent "$host" deploy wait "-timeout=${attempt_s}s" "${@/#/-container=}" 2>&1) || true
-      reason=${reason#Timed out after *: }
-      if [[ $reason == Passing* ]] || [[ $condition != registered && $reason == *'is not in service'* ]]; then
-        [[ $stable_s != 0 && $((asked - since)) -lt $stable_s ]] || return 0
-        # A container that passes and has never restarted gets the rest of its stable time, however slow the host is.
-        if all_match ', 0 restarts' "$states"; then sleep 0.5 && continue; fi
-        reason=$states
-      elif [[ $reason =~ did\ not\ respond\ in\ time|context\ canceled && $attempt_s -lt $attempt_s_max ]]; then
-        # A slow agent says nothing about the containers, so this attempt does not count.
-        attempt_s=$((attempt_s * 2))
-        continue
-      fi
-    fi
-    # Docker ends a start by the healthcheck's own times. A container that keeps crashing starts again and again.
-    if [[ -z ${PORTOLAN_TIMEOUT:-} && $states == *', starting'* && $deadline -lt $((SECONDS + after_start_s + stable_s)) ]] &&
-      all_match 'is running' "$states" && { [ $((since - start_s)) -lt "$timeout_s" ] || all_match ', 0 restarts' "$states"; }; then
-      deadline=$((SECONDS + after_start_s + stable_s))
-    fi
-    # A migration may take any time, unless it has failed and Docker keeps restarting it.
-    if [[ $condition != completed || $states != *', 0 restarts'* ]] && [ "$SECONDS" -ge "$deadline" ]; then
-      reason="Timed out after ${timeout_s}s (PORTOLAN_TIMEOUT): $reason"
-      break
-    fi
-    if [ -z "$has_notice" ] && [ $((SECONDS - start_s)) -ge "$wait_notice_s" ]; then
-      say "$host: still waiting: $reason"
-      has_notice=1
-    fi
-    sleep 0.5
-  done
-  echo "$reason"
-  return 1
-}
-
-has_failed() {
-  [[ $1 == *'is running, 0 restarts, unhealthy'* ]] || { [[ $1 =~ ,\ ([1-9][0-9]*)\ restarts ]] && [ "${BASH_REMATCH[1]}" -ge "$restarts_max" ]; }
 }
 
 all_match() { ! grep -qvE "$1" <<<"$2"; }

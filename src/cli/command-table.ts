@@ -33,6 +33,7 @@ import { debug } from './commands/debug.ts';
 import { deploymentLock } from './commands/deployment-lock.ts';
 import { deploymentPlan } from './commands/deployment-plan.ts';
 import { deploymentProbe } from './commands/deployment-probe.ts';
+import { deploymentVerdict } from './commands/deployment-verdict.ts';
 import { doctor } from './commands/doctor.ts';
 import { drain } from './commands/drain.ts';
 import { event } from './commands/event.ts';
@@ -91,7 +92,12 @@ import { withOptionsAfterCommand } from './workstation/argument-order.ts';
 import { wrap } from './text-formatting.ts';
 
 /** The commands that only deploy/cluster.sh runs. No list of commands shows them. */
-export const internalCommands: readonly Command[] = [deploymentLock, deploymentPlan, deploymentProbe];
+export const internalCommands: readonly Command[] = [
+  deploymentLock,
+  deploymentPlan,
+  deploymentProbe,
+  deploymentVerdict,
+];
 
 export const commands: readonly Command[] = [
   ...aclAuthMethod,

@@ -8,4 +8,4 @@ export {
   planVerification,
   planVerificationPreparation,
 } from './plan.ts';
-export { formatStep } from './steps/step.ts';
+export { type Condition, formatStep, type Tolerance } from './steps/step.ts';

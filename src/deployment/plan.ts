@@ -143,7 +143,7 @@ export function planDeployment(report: string, request: Request): Plan {
     ...networkRemovals(situation),
   ];
   // A caller may be about to leave the host of an unchanged service. The other services are checked when they start.
-  const unchanged = actions.filter(({ effect }) => effect === 'none').map(({ site }) => site);
+  const unchanged = actions.filter(({ effect }) => effect === 'none' || effect === 'confirm').map(({ site }) => site);
   const ports = unchanged.flatMap((site) => portChecks(situation, placements, calls, site));
   const steps = [
     ...reservations.map((text) => ['qualify_result', '-', text] as const),
@@ -209,7 +209,7 @@ export function planVerification(report: string, request: Request): Plan {
       `${site.service.name} on ${site.host.name} is not as the file describes it. A new plan would have this action: ${description}`,
     );
   }
-  const waits = actions.filter(({ effect }) => effect === 'wait').flatMap(({ steps }) => steps);
+  const waits = actions.filter(({ effect }) => effect === 'wait' || effect === 'confirm').flatMap(({ steps }) => steps);
   // The plan has already printed all other warnings.
   situation.warnings.length = 0;
   for (const placement of placements) checkProxyRoutes(situation, placement);

@@ -123,6 +123,7 @@ export interface RegistratorApi {
   readonly exits?: Indexed & { readonly current: readonly ContainerExit[] };
   readonly deployed?: Indexed & {
     update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]>;
+    withVerdicts(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[];
   };
   /** Undefined unless `registrator.expose_logs` is set. */
   readonly logs?: ContainerLogsApi | undefined;

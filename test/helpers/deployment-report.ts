@@ -1,6 +1,6 @@
 /** Writes the output of Docker and of the agent that deploy/application.sh reports to the planner. */
 import { randomUUID } from 'node:crypto';
-import { drainReason } from '../../src/base/lib/index.ts';
+import { type ContainerVerdict, drainReason } from '../../src/base/lib/index.ts';
 
 export interface SampleContainer {
   id?: string;
@@ -14,6 +14,7 @@ export interface SampleContainer {
   exitCode?: number;
   /** The status of its `HEALTHCHECK`. */
   health?: string | undefined;
+  failingStreak?: number;
   restartCount?: number;
   restart?: string;
   /** Compose's number of the container. */
@@ -33,6 +34,7 @@ export interface SampleContainer {
   imageId?: string;
   /** The state of its service. Without it, the container is not registered. */
   check?: 'passing' | 'warning' | 'critical' | 'drained' | 'maintenance' | undefined;
+  verdict?: ContainerVerdict;
   /** Whether Compose would recreate it. */
   isOutdated?: boolean;
 }
@@ -56,9 +58,14 @@ export function inspectedLine(container: SampleContainer): string {
     restartCount: container.restartCount ?? 0,
     state: {
       Status: status,
+      Running: status === 'running',
       ExitCode: container.exitCode ?? 0,
       StartedAt: time,
-      Health: container.health && { Status: container.health },
+      Health: container.health && {
+        Status: container.health,
+        FailingStreak: container.failingStreak,
+        Log: container.failingStreak === 0 ? [{ Start: new Date((at + 1) * 1000), ExitCode: 0 }] : [],
+      },
     },
     ports: container.port === undefined ? {} : { '80/tcp': [{ HostPort: String(container.port) }] },
     dns: container.dns === undefined ? null : [container.dns],
@@ -88,7 +95,10 @@ export function serviceRows(containers: readonly SampleContainer[]): string {
       address: '10.0.0.11:56000',
       checks: [checkOf(check!)],
     }));
-  return JSON.stringify(rows);
+  const verdicts = containers.flatMap(({ name, verdict }) =>
+    verdict ? { container: name, address: null, verdict } : [],
+  );
+  return JSON.stringify([...verdicts, ...rows]);
 }
 
 export function dryRunOutput(containers: readonly SampleContainer[]): string {

@@ -57,6 +57,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/deployment/installed-command.',
     'engine/deployment/relative-paths.',
     'engine/deployment/ssh-settings.',
+    'engine/deployment/verdicts.',
     'engine/diagnosis.',
     'engine/ecs/cluster.',
     'engine/bridge-mistakes.',

@@ -177,11 +177,17 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       containerDefault,
     ]),
   };
-  const exits = new ContainerExits(clock, (containerId) =>
-    [...state.services.values()]
-      .filter(({ service }) => ownershipOf({ meta: service.Meta ?? {} })?.container === containerId)
-      .map(({ service }) => service.Service),
-  );
+  const exits: ContainerExits = new ContainerExits(clock, {
+    servicesOf: (containerId) =>
+      [...state.services.values()]
+        .filter(({ service }) => ownershipOf({ meta: service.Meta ?? {} })?.container === containerId)
+        .map(({ service }) => service.Service),
+    stopSignalOf: (containerId) =>
+      registrators
+        .flatMap((registrator) => registrator.trackedContainers())
+        .find(({ id }) => containerId.startsWith(id))?.run?.stopSignal,
+    labelNamespace: config.registrator.labelNamespace,
+  });
   const reconcile = (): void => {
     for (const registrator of registrators) registrator.reconcile();
   };

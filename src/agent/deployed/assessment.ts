@@ -1,48 +1,135 @@
-/** Decides whether a deployed container runs as expected. The functions are pure. */
-import { type DeployedContainer, type DeployedFault, isDeliberate, stateNotePrefixes } from '../../base/lib/index.ts';
+/** Decides whether a container works. The functions are pure. */
+import {
+  type ContainerVerdict,
+  type DeployedContainer,
+  type DeployedFault,
+  isDeliberate,
+  stateNotePrefixes,
+} from '../../base/lib/index.ts';
 import type { HealthCheck } from '../../base/model/index.ts';
-import { type ContainerExplanation, isStateCheckId } from '../../host/registrator/index.ts';
+import {
+  type ContainerExplanation,
+  endedRunOf,
+  isCompletedBatch,
+  isFailedStart,
+  isStateCheckId,
+  stableRunMs,
+} from '../../host/registrator/index.ts';
 import { containerStateOf, hasNoResult, serviceMaintenanceIn } from '../../views/index.ts';
+import type { ExitHistory } from '../host-report/container-exits.ts';
 import { type Ending, settlingMs } from './endings.ts';
 
-/** Docker takes a shorter run for a failed start, and delays the next one, in ms. */
-const stableRunMs = 10_000;
-/** A program that ends sooner with exit code 0 has probably detached or printed its usage, in ms. */
-const batchMsMin = 3_000;
 /** How long a new container may fail its checks or restart while its deployment waits for it, in ms. */
 const startupMs = 120_000;
 
-export type DeployedExplanation = ContainerExplanation & Required<Pick<ContainerExplanation, 'compose' | 'deployment'>>;
+export type DeployedExplanation = ContainerExplanation &
+  Required<Pick<ContainerExplanation, 'compose' | 'deployment' | 'verdict'>>;
 
-interface Observation {
-  readonly container: DeployedExplanation;
+interface Observation extends ExitHistory {
+  readonly container: ContainerExplanation;
   /** The checks of all its services. */
   readonly checks: readonly HealthCheck[];
   /** Undefined unless the container has exited. */
   readonly ending: Ending | undefined;
-  /** Whether it has crashed several times, and has not yet run for longer than between those crashes. */
-  readonly keepsCrashing: boolean;
   readonly isAtProcessLimit: boolean;
-  readonly previous: DeployedContainer | undefined;
+  readonly hasNeverPassed: boolean;
+  readonly previous: ContainerVerdict | undefined;
   readonly nowMs: number;
 }
 
-export function assess(observation: Observation): DeployedContainer {
-  const { container, checks } = observation;
-  const { id, name, image, compose, deployment, services } = container;
-  const { imageId, startedMs, exitedMs, exitCode, restarts, health } = deployment;
-  const fault = faultOf(observation);
+/** Why Docker restarts a container, or has just done so. `crash` is not yet known to be part of a loop. */
+type Restart = 'batch' | 'crash' | 'loop';
+
+export function assess(observation: Observation): ContainerVerdict {
+  const { container, checks, hasNeverPassed } = observation;
+  const { exitCode = 0, health } = container.run ?? {};
+  const status = isRestartDue(observation) ? 'restarting' : container.state;
+  const restart = restartOf(observation, status);
+  const fault = faultOf(observation, status, restart);
   const maintenance = serviceMaintenanceIn(checks)?.kind;
   const isPending = fault === undefined && checks.some(({ Status, Output }) => hasNoResult(Status, Output));
   const state = containerStateOf({
-    status: fault === 'restart-loop' ? 'restarting' : container.state,
+    status: fault === 'restart-loop' ? 'restarting' : status,
     exitCode,
-    isJob: fault === undefined,
+    isJob: fault === undefined && container.deployment !== undefined,
     health: isPending ? 'starting' : health,
     isDrained: maintenance === 'drain',
     isInMaintenance: maintenance === 'service',
     isServing: fault === undefined,
   });
+  return {
+    state,
+    ...(fault !== undefined && isReported(fault, container) && { fault }),
+    ...(health !== undefined && { health }),
+    ...(restart === 'batch' && { isBatchWorker: true }),
+    ...(restart === 'crash' && { hasJustRestarted: true }),
+    ...(hasNeverPassed && { hasNeverPassed }),
+  };
+}
+
+/** An exit is known before Docker's restart is, and long before it if Docker is slow. */
+function isRestartDue({ container: { state, run }, ending, keepsCrashing, nowMs }: Observation): boolean {
+  if (state !== 'exited' || run === undefined) return false;
+  if (run.isExitUnconfirmed !== true)
+    return ending === 'finished' && run.restartsAlways && nowMs - run.exitedMs < settlingMs;
+  const hasEndedByItself = ending === 'finished' || ending === 'crashed' || ending === 'out-of-memory';
+  return (hasEndedByItself && run.restartsAlways) || (keepsCrashing && run.restarts > 0);
+}
+
+function restartOf(observation: Observation, status: string): Restart | undefined {
+  const {
+    container: { run },
+    keepsCrashing,
+    lastRun,
+    previous,
+    nowMs,
+  } = observation;
+  if (run === undefined || (status !== 'running' && status !== 'restarting')) return undefined;
+  if (keepsCrashing) return 'loop';
+  if (status === 'restarting') {
+    // The time of an unconfirmed exit includes the delay of its event.
+    const ended = (run.isExitUnconfirmed && lastRun) || endedRunOf(run);
+    if (isFailedStart(ended)) return 'loop';
+    return isCompletedBatch(ended) ? 'batch' : 'crash';
+  }
+  if (run.restarts === 0 || nowMs - run.startedMs >= stableRunMs) return undefined;
+  if (lastRun === undefined ? previous?.isBatchWorker : isCompletedBatch(lastRun)) return 'batch';
+  return previous?.fault === 'restart-loop' ? 'loop' : 'crash';
+}
+
+function faultOf(observation: Observation, status: string, restart: Restart | undefined): DeployedFault | undefined {
+  const { container, checks, ending } = observation;
+  const { startError, run, deployment } = container;
+  if (startError !== undefined) return 'start-failed';
+  if (restart === 'loop') return 'restart-loop';
+  if (status === 'restarting') return undefined;
+  if (ending === 'finished') return deployment?.mayComplete === false ? 'exited' : undefined;
+  if (ending !== undefined) return ending;
+  if (status === 'created') return 'not-started';
+  if (status === 'paused') return 'paused';
+  if (status !== 'running' || run?.health === 'starting' || serviceMaintenanceIn(checks)) return undefined;
+  if (hasStateNote(checks, stateNotePrefixes.stopping)) return 'stopped';
+  if (hasStateNote(checks, stateNotePrefixes.restartLoop)) return 'restart-loop';
+  if (observation.isAtProcessLimit) return 'process-limit';
+  if (checks.some(isFailing)) return 'check-failing';
+  return run?.health === 'unhealthy' ? 'unhealthy' : undefined;
+}
+
+/** Nothing says that a container that was not deployed should run, so only an unintended state counts. */
+function isReported(fault: DeployedFault, { deployment, skipped }: ContainerExplanation): boolean {
+  if (deployment !== undefined) return true;
+  return fault === 'start-failed' ? skipped.some(({ meant }) => !meant) : !isDeliberate(fault);
+}
+
+const hasStateNote = (checks: readonly HealthCheck[], prefix: string): boolean =>
+  checks.some(({ CheckID, ServiceID, Output }) => isStateCheckId(CheckID, ServiceID) && Output.startsWith(prefix));
+
+const isFailing = ({ Status, Output }: HealthCheck): boolean => Status === 'critical' && !hasNoResult(Status, Output);
+
+export function deployedRecordOf(container: DeployedExplanation): DeployedContainer {
+  const { id, name, image, compose, deployment, services, verdict } = container;
+  const { imageId, startedMs, exitedMs, exitCode, restarts } = deployment;
+  const { state, fault } = verdict;
   const registeredAs = [...new Set(services.map((service) => service.name))];
   return {
     id,
@@ -58,38 +145,6 @@ export function assess(observation: Observation): DeployedContainer {
     registeredAs,
     ...(fault && { fault }),
   };
-}
-
-function faultOf(observation: Observation): DeployedFault | undefined {
-  const { container, checks, ending, previous, nowMs } = observation;
-  const { state, startError, deployment } = container;
-  if (startError !== undefined) return 'start-failed';
-  // The exit is known a moment before Docker's restart is.
-  if (ending === 'finished' && deployment.restartsAlways && nowMs - deployment.exitedMs < settlingMs)
-    return previous?.fault;
-  if (ending === 'finished') return deployment.mayComplete ? undefined : 'exited';
-  if (ending !== undefined) return ending;
-  if (state === 'created') return 'not-started';
-  if (state === 'paused') return 'paused';
-  if (isInRestartLoop(observation)) return 'restart-loop';
-  if (state !== 'running' || deployment.health === 'starting' || serviceMaintenanceIn(checks)) return undefined;
-  if (checks.some(isStopCheck)) return 'stopped';
-  if (observation.isAtProcessLimit) return 'process-limit';
-  if (checks.some(isFailing)) return 'check-failing';
-  return deployment.health === 'unhealthy' ? 'unhealthy' : undefined;
-}
-
-const isStopCheck = ({ CheckID, ServiceID, Output }: HealthCheck): boolean =>
-  isStateCheckId(CheckID, ServiceID) && Output.startsWith(stateNotePrefixes.stopping);
-
-const isFailing = ({ Status, Output }: HealthCheck): boolean => Status === 'critical' && !hasNoResult(Status, Output);
-
-/** A worker may end after each batch of work and rely on its restart policy, so a restart alone is not a fault. */
-function isInRestartLoop({ container: { state, deployment }, keepsCrashing, previous, nowMs }: Observation): boolean {
-  if (keepsCrashing) return true;
-  const { startedMs, exitedMs, exitCode, restarts } = deployment;
-  if (state === 'restarting') return exitedMs - startedMs < (exitCode === 0 ? batchMsMin : stableRunMs);
-  return previous?.fault === 'restart-loop' && restarts > 0 && nowMs - startedMs < stableRunMs;
 }
 
 /** Returns whether a deployment in progress would explain the container's state. It does not excuse an older failure. */

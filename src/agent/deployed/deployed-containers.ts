@@ -1,13 +1,21 @@
-/** Keeps the state of this host's deployed containers for the host report, the HTTP API and the metrics. */
+/** Gives each container of this host its verdict, and keeps the state of the deployed ones for the report and the metrics. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
-import { ChangeIndex, type DeployedContainer, type Indexed, isBroken, isDeliberate } from '../../base/lib/index.ts';
+import {
+  ChangeIndex,
+  type ContainerVerdict,
+  type DeployedContainer,
+  type Indexed,
+  isBroken,
+  isDeliberate,
+} from '../../base/lib/index.ts';
 import type { HealthCheck } from '../../base/model/index.ts';
-import type { ContainerExplanation } from '../../host/registrator/index.ts';
-import { groupBy } from '../../views/index.ts';
+import { type ContainerExplanation, isStateCheckId } from '../../host/registrator/index.ts';
+import { groupBy, maintenanceOf } from '../../views/index.ts';
 import type { ContainerExits } from '../host-report/container-exits.ts';
-import { assess, type DeployedExplanation, mayBeReleasing } from './assessment.ts';
+import { assess, type DeployedExplanation, deployedRecordOf, mayBeReleasing } from './assessment.ts';
 import { type Endings, settlingMs } from './endings.ts';
+import { PassHistory } from './pass-history.ts';
 import type { ProcessLimits } from './process-limits.ts';
 import type { ReleaseLocks } from './release-locks.ts';
 
@@ -20,7 +28,7 @@ interface DeployedContainersOptions {
   /** Returns the running containers without a request. */
   readonly tracked: () => readonly ContainerExplanation[];
   readonly checksOf: (serviceId: string) => readonly HealthCheck[];
-  readonly exits: Pick<ContainerExits, 'current' | 'keepsCrashing'>;
+  readonly exits: Pick<ContainerExits, 'current' | 'historyOf'>;
   readonly endings: Endings;
   readonly processLimits: ProcessLimits;
   readonly locks: Pick<ReleaseLocks, 'isHeld' | 'refresh'>;
@@ -32,6 +40,9 @@ interface DeployedContainersOptions {
 export class DeployedContainers implements Indexed {
   readonly #options: DeployedContainersOptions;
   readonly #changes = new ChangeIndex();
+  readonly #passes: PassHistory;
+  /** The verdicts of the last update, by the container's short ID. */
+  #verdicts = new Map<string, ContainerVerdict | undefined>();
   #current: readonly DeployedContainer[] = [];
   #isStarted = false;
   #pollTimer: Timer | undefined;
@@ -39,6 +50,7 @@ export class DeployedContainers implements Indexed {
 
   constructor(options: DeployedContainersOptions) {
     this.#options = options;
+    this.#passes = new PassHistory(options.clock.wallMs());
   }
 
   get index(): number {
@@ -78,26 +90,52 @@ export class DeployedContainers implements Indexed {
     return this.#current;
   }
 
+  /** Adds the verdict to each container that still exists. This method sends no request. */
+  withVerdicts(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[] {
+    const { exits, endings, processLimits, clock } = this.#options;
+    const lastExits = new Map(exits.current.map((exit) => [exit.id, exit]));
+    this.#recordPasses(new Set(containers.map(({ id }) => id)));
+    return containers.map((container) => {
+      const { id, state } = container;
+      if (state === 'removed') return container;
+      const verdict = assess({
+        container,
+        checks: this.#checksOf(container),
+        ending: endings.of(container, lastExits.get(id)),
+        ...exits.historyOf(id),
+        isAtProcessLimit: processLimits.isReached(id),
+        hasNeverPassed: this.#passes.hasNeverPassed(id),
+        previous: this.#verdicts.get(id),
+        nowMs: clock.wallMs(),
+      });
+      return { ...container, verdict };
+    });
+  }
+
+  /** Until the registrator tracks a container, its service IDs may still have the checks of its predecessor. */
+  #recordPasses(ids: ReadonlySet<string>): void {
+    for (const container of this.#options.tracked())
+      if (ids.has(container.id)) this.#passes.record(container, this.#checksOf(container).filter(testsProgram));
+  }
+
+  #checksOf({ services }: ContainerExplanation): readonly HealthCheck[] {
+    return services.flatMap(({ id }) => this.#options.checksOf(id));
+  }
+
   #assess(
     containers: readonly ContainerExplanation[],
     nowMs: number,
   ): readonly { readonly result: DeployedContainer; readonly isExcusable: boolean }[] {
-    const { exits, endings, processLimits, checksOf } = this.#options;
+    const { exits, endings, tracked } = this.#options;
     // The list can be a few seconds older than the events.
     const removed = new Set(exits.current.filter(({ isRemoved }) => isRemoved).map(({ id }) => id));
     const existing = containers.filter(({ id, state }) => !removed.has(id) && !['removing', 'removed'].includes(state));
-    const endingOf = endings.update(existing, exits.current, nowMs);
-    const previous = new Map(this.#current.map((each) => [each.id, each]));
-    return existing.filter(isDeployed).map((container) => {
-      const result = assess({
-        container,
-        checks: container.services.flatMap(({ id }) => checksOf(id)),
-        ending: endingOf.get(container.id),
-        keepsCrashing: exits.keepsCrashing(container.id),
-        isAtProcessLimit: processLimits.isReached(container.id),
-        previous: previous.get(container.id),
-        nowMs,
-      });
+    endings.update(existing, exits.current, nowMs);
+    this.#passes.retain([...existing, ...tracked()]);
+    const assessed = this.withVerdicts(existing);
+    this.#verdicts = new Map(assessed.map(({ id, verdict }) => [id, verdict]));
+    return assessed.filter(isDeployed).map((container) => {
+      const result = deployedRecordOf(container);
       return { result, isExcusable: mayBeReleasing(result, container.deployment.createdMs, nowMs) };
     });
   }
@@ -134,7 +172,7 @@ export class DeployedContainers implements Indexed {
   async #poll(): Promise<void> {
     const { endings, processLimits, tracked } = this.#options;
     await Promise.all([endings.load(), processLimits.sample(tracked())]);
-    if (!endings.isEmpty || tracked().some(isDeployed)) await this.#refresh();
+    if (!endings.isEmpty || tracked().some(({ deployment }) => deployment !== undefined)) await this.#refresh();
     this.#schedulePoll();
   }
 
@@ -148,4 +186,7 @@ export class DeployedContainers implements Indexed {
 }
 
 const isDeployed = (container: ContainerExplanation): container is DeployedExplanation =>
-  container.deployment !== undefined && container.compose !== undefined;
+  container.deployment !== undefined && container.compose !== undefined && container.verdict !== undefined;
+
+const testsProgram = (check: HealthCheck): boolean =>
+  maintenanceOf(check) === undefined && !isStateCheckId(check.CheckID, check.ServiceID);

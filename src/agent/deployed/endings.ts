@@ -5,14 +5,12 @@
 import type { FileStore, Logger } from '../../base/interfaces/index.ts';
 import { fieldsOf, StateFile } from '../../base/lib/index.ts';
 import type { ContainerExit } from '../../base/model/index.ts';
-import type { ContainerExplanation, DeploymentFacts } from '../../host/registrator/index.ts';
+import { type ContainerExplanation, type DeploymentFacts, wasTerminated } from '../../host/registrator/index.ts';
 
 /** An exit is saved once the agent has outlived it by this time, in ms. A shutdown sends the events of `docker stop` too. */
 export const settlingMs = 5_000;
 /** The exit code that Docker gives a container that it finds dead after a power cut. */
 const lostExitCode = 255;
-/** The exit codes after SIGINT, SIGKILL and SIGTERM. */
-const signalExitCodes: ReadonlySet<number> = new Set([130, 137, 143]);
 
 const endings = ['crashed', 'out-of-memory', 'killed', 'stopped', 'finished', 'interrupted'] as const;
 export type Ending = (typeof endings)[number];
@@ -27,6 +25,7 @@ export class Endings {
   readonly #file: StateFile<Map<string, Run>>;
   /** The last run of each container, by its short ID. */
   #runs = new Map<string, Run>();
+  #oldestStartMs = 0;
   #loading: Promise<void> | undefined;
 
   constructor(files: FileStore | undefined, logger: Logger) {
@@ -43,31 +42,30 @@ export class Endings {
   }
 
   /**
-   * Returns why each deployed container that has exited did so, by its short ID.
-   * @param containers All containers of the host.
+   * Returns why a container has exited. For one that was not deployed, only an exit that the agent has seen counts.
+   * @param exit Its last exit. A slow engine may have started it again since it was inspected.
    */
-  update(
-    containers: readonly ContainerExplanation[],
-    exits: readonly ContainerExit[],
-    nowMs: number,
-  ): ReadonlyMap<string, Ending> {
-    const observed = new Map(exits.filter(({ hasRestarted }) => !hasRestarted).map(({ id, cause }) => [id, cause]));
-    const oldestStartMs = containers.reduce((ms, { startedAt }) => Math.min(ms, Date.parse(startedAt) || ms), nowMs);
-    const result = new Map<string, Ending>();
+  of({ id, state, deployment }: ContainerExplanation, exit: ContainerExit | undefined): Ending | undefined {
+    if (state !== 'exited' && state !== 'dead') return undefined;
+    if (exit !== undefined && (!exit.hasRestarted || exit.at >= (deployment?.startedMs ?? 0))) return exit.cause;
+    return deployment && inferEnding(deployment, this.#runs.get(id), this.#oldestStartMs);
+  }
+
+  /** @param containers All containers of the host. */
+  update(containers: readonly ContainerExplanation[], exits: readonly ContainerExit[], nowMs: number): void {
+    const observed = new Map(exits.map((exit) => [exit.id, exit]));
+    this.#oldestStartMs = containers.reduce((ms, { startedAt }) => Math.min(ms, Date.parse(startedAt) || ms), nowMs);
     const runs = new Map<string, Run>();
-    for (const { id, state, deployment } of containers) {
+    for (const container of containers) {
+      const { id, deployment } = container;
       if (deployment === undefined) continue;
-      runs.set(id, {});
-      if (state !== 'exited' && state !== 'dead') continue;
-      const { startedMs, exitedMs } = deployment;
-      const ending = observed.get(id) ?? inferEnding(deployment, this.#runs.get(id), oldestStartMs);
-      result.set(id, ending);
-      if (!observed.has(id) || nowMs - exitedMs >= settlingMs) runs.set(id, { startedMs, ending });
+      const ending = this.of(container, observed.get(id));
+      const isSettled = !observed.has(id) || nowMs - deployment.exitedMs >= settlingMs;
+      runs.set(id, ending !== undefined && isSettled ? { startedMs: deployment.startedMs, ending } : {});
     }
     const needsFile = runs.size > 0 || !this.isEmpty;
     this.#runs = runs;
     if (needsFile) void this.#file.tryWrite(() => Object.fromEntries(this.#runs));
-    return result;
   }
 }
 
@@ -78,7 +76,7 @@ function inferEnding(facts: DeploymentFacts, saved: Run | undefined, oldestStart
   if (wasOutOfMemory && exitCode !== 0) return 'out-of-memory';
   if (oldestStartMs >= exitedMs && (saved !== undefined || exitCode === lostExitCode)) return 'interrupted';
   if (exitCode === 0) return mayComplete ? 'finished' : 'stopped';
-  return restartsAlways || signalExitCodes.has(exitCode) ? 'stopped' : 'crashed';
+  return restartsAlways || wasTerminated(exitCode) ? 'stopped' : 'crashed';
 }
 
 function decode(document: unknown): Map<string, Run> | undefined {

@@ -30,7 +30,7 @@ interface ReportSources {
   /** One list for each engine. */
   readonly lists: readonly Pick<ContainerList, 'engine' | 'read'>[];
   readonly exits: readonly ContainerExit[];
-  readonly deployed?: Pick<DeployedContainers, 'update'>;
+  readonly deployed?: Pick<DeployedContainers, 'update' | 'withVerdicts'>;
   readonly events: readonly TimelineEvent[];
   readonly problems: readonly AgentProblem[];
 }
@@ -58,7 +58,8 @@ export async function buildReport({ lists, exits, deployed, events, problems }: 
   };
   // Very long names must leave space for the containers.
   if (sizeOf(frame) > hostReportBytesMax / 2) frame = { ...frame, changes: [] };
-  const { kept, freeBytes } = containersThatFit(all, hostReportBytesMax - sizeOf(frame));
+  const withVerdicts = deployed?.withVerdicts(all) ?? all;
+  const { kept, freeBytes } = containersThatFit(withVerdicts, hostReportBytesMax - sizeOf(frame));
   const Report = { ...frame, containers: kept.map(withoutDecisions), omittedContainers: all.length - kept.length };
   const Decisions = packDecisions(kept);
   return { Report, Decisions: (Decisions?.length ?? 0) > freeBytes ? null : Decisions };

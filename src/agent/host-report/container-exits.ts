@@ -5,15 +5,20 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, EngineEvent, Timer } from '../../base/interfaces/index.ts';
-import { BoundedMap, ChangeIndex, deployedNameOf, type Indexed } from '../../base/lib/index.ts';
+import { BoundedMap, ChangeIndex, deployedNameOf, type Indexed, nsPerMs } from '../../base/lib/index.ts';
 import type { ContainerExit } from '../../base/model/index.ts';
 import {
   areFilesOfDeployment,
   composeLabels,
+  type EndedRun,
   isDeployed,
+  isExcluded,
+  isStopSignal,
   requestedNames,
   shortId,
   signalNumber,
+  signalOfExit,
+  wasTerminated,
 } from '../../host/registrator/index.ts';
 
 /** The maximum number of exits. The oldest is dropped first. */
@@ -37,16 +42,30 @@ const loopCrashesMin = 3;
 /** A loop has ended after twice the time between its last crashes, within these limits, in ms. */
 const loopEndMsMin = 10_000;
 const loopEndMsMax = 600_000;
+/** It has also ended after a run of twice the last one's length, and of at least this time, in ms. */
+const recoveryMsMin = 30_000;
 
 const sigkill = 9;
-/** The exit codes after SIGINT and SIGTERM. Ctrl-C in a terminal and `kill` on the host cause no event of the engine. */
-const stopExitCodes: ReadonlySet<number> = new Set([130, 143]);
-/** SIGHUP, SIGUSR1 and SIGUSR2, which usually reload a program. */
-const reloadSignals: ReadonlySet<number | undefined> = new Set([1, 10, 12]);
+
+interface KnownContainers {
+  /** Returns the names of a container's registered services. */
+  readonly servicesOf: (containerId: string) => readonly string[];
+  readonly stopSignalOf: (containerId: string) => number | undefined;
+  readonly labelNamespace: string;
+}
+
+export interface ExitHistory {
+  /** The last run that has ended, if the agent has also seen its start. */
+  readonly lastRun: EndedRun | undefined;
+  /** Whether the container has crashed repeatedly, and is likely to crash again. */
+  readonly keepsCrashing: boolean;
+}
 
 /** The monotonic times of the events that can explain a container's next exit, in ms. */
 interface Signals {
   startMs?: number;
+  /** The start on the engine's clock, which a delay of the events does not affect. */
+  engineStartMs?: number;
   stopMs?: number;
   killMs?: number;
   memoryMs?: number;
@@ -55,6 +74,8 @@ interface Signals {
 interface Entry {
   exit: ContainerExit;
   readonly exitedMs: number;
+  readonly durationMs: number | undefined;
+  restartedMs?: number;
   /** Whether the container may use `--rm`. One that was deployed or had exited before does not. */
   readonly mayRemoveItself: boolean;
   /** The monotonic times of the crashes in the hour up to this exit, in ms. */
@@ -66,16 +87,15 @@ interface Entry {
 
 export class ContainerExits implements Indexed {
   readonly #clock: Clock;
-  readonly #servicesOf: (containerId: string) => readonly string[];
+  readonly #containers: KnownContainers;
   readonly #changes = new ChangeIndex();
   /** The exits by container ID, oldest first. */
   readonly #entries = new Map<string, Entry>();
   readonly #signals = new BoundedMap<Signals>({ entriesMax: signalsMax });
 
-  /** @param servicesOf Returns the names of a container's registered services. */
-  constructor(clock: Clock, servicesOf: (containerId: string) => readonly string[]) {
+  constructor(clock: Clock, containers: KnownContainers) {
     this.#clock = clock;
-    this.#servicesOf = servicesOf;
+    this.#containers = containers;
   }
 
   get index(): number {
@@ -93,25 +113,29 @@ export class ContainerExits implements Indexed {
       .map(({ exit, crashesMs: { length } }) => (length > 1 ? { ...exit, crashes: length } : exit));
   }
 
-  /** Returns whether a container has crashed repeatedly, and is likely to crash again. @param id Its short ID. */
-  keepsCrashing(id: string): boolean {
-    const { crashesMs = [] } = [...this.#entries.values()].find(({ exit }) => exit.id === id) ?? {};
-    if (crashesMs.length < loopCrashesMin) return false;
-    const intervalMs = crashesMs.at(-1)! - crashesMs.at(-2)!;
-    const endMs = Math.min(Math.max(2 * intervalMs, loopEndMsMin), loopEndMsMax);
-    return this.#clock.monotonicMs() - crashesMs.at(-1)! < endMs;
+  /** Returns what the events tell about a container's earlier runs. @param id Its short ID. */
+  historyOf(id: string): ExitHistory {
+    for (const entry of this.#entries.values()) {
+      if (entry.exit.id !== id) continue;
+      const { exit, durationMs } = entry;
+      const lastRun = durationMs === undefined ? undefined : { exitCode: exit.exitCode, durationMs };
+      return { lastRun, keepsCrashing: this.#clock.monotonicMs() < loopEndMsOf(entry) };
+    }
+    return { lastRun: undefined, keepsCrashing: false };
   }
 
   /** Records an event. It must be called before the registrator reacts, while the services are still registered. */
-  record({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes } }: EngineEvent): void {
+  record({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes }, timeNano }: EngineEvent): void {
     if (type !== 'container') return;
     const nowMs = this.#clock.monotonicMs();
+    const engineMs = Number(timeNano) / nsPerMs;
     const entry = this.#entries.get(id);
     const isDown = entry !== undefined && !entry.exit.hasRestarted;
     switch (action) {
       case 'kill': {
         const signal = signalNumber(attributes['signal'] ?? '');
-        if (!reloadSignals.has(signal)) this.#note(id, signal === sigkill ? { killMs: nowMs } : { stopMs: nowMs });
+        if (signal === undefined || isStopSignal(signal, this.#containers.stopSignalOf(id)))
+          this.#note(id, signal === sigkill ? { killMs: nowMs } : { stopMs: nowMs });
         return;
       }
       case 'oom':
@@ -120,13 +144,13 @@ export class ContainerExits implements Indexed {
         return;
       case 'die':
       case 'died':
-        return this.#exited(id, attributes);
+        return this.#exited(id, attributes, engineMs);
       case 'stop':
         if (entry === undefined) return;
         entry.crashesMs = [];
         return this.#update(entry, { cause: 'stopped' });
       case 'start':
-        return this.#started(id, attributes['name']);
+        return this.#started(id, attributes['name'], engineMs);
       case 'destroy':
       case 'remove':
         if (entry !== undefined) this.#removed(entry);
@@ -138,19 +162,21 @@ export class ContainerExits implements Indexed {
   }
 
   /** @param attributes The event's attributes, which include the container's labels. */
-  #exited(id: string, attributes: Readonly<Record<string, string>>): void {
+  #exited(id: string, attributes: Readonly<Record<string, string>>, engineMs: number): void {
     const exitedMs = this.#clock.monotonicMs();
     const exitCode = Number.parseInt(attributes['exitCode'] ?? attributes['containerExitCode'] ?? '', 10) || 0;
     const signals = this.#signals.get(id) ?? {};
     const observed = causeOf(exitCode, signals, exitedMs);
-    const cause = observed === 'crashed' && stopExitCodes.has(exitCode) ? 'stopped' : observed;
+    // Ctrl-C in a terminal and `kill` on the host cause no event of the engine. SIGKILL may be from the kernel.
+    const isRequested = wasTerminated(exitCode) && signalOfExit(exitCode) !== sigkill;
+    const cause = observed === 'crashed' && isRequested ? 'stopped' : observed;
     const previous = this.#entries.get(id);
     this.#signals.delete(id);
     this.#forget(id);
     const known = [
-      this.#servicesOf(id),
+      this.#containers.servicesOf(id),
       previous?.exit.services ?? [],
-      labelledServices(attributes),
+      labelledServices(attributes, this.#containers.labelNamespace),
       deployedServices(attributes),
     ];
     const services = [...new Set(known.find(({ length }) => length > 0))].slice(0, servicesMax);
@@ -160,6 +186,7 @@ export class ContainerExits implements Indexed {
     const entry: Entry = {
       exit: { id: shortId(id), container, image, services, at, exitCode, cause, hasRestarted: false, isRemoved: false },
       exitedMs,
+      durationMs: signals.engineStartMs === undefined ? undefined : engineMs - signals.engineStartMs,
       mayRemoveItself: previous === undefined && !areFilesOfDeployment(attributes[composeLabels.configFiles]),
       crashesMs: [],
     };
@@ -190,12 +217,14 @@ export class ContainerExits implements Indexed {
     return crashesMs;
   }
 
-  #started(id: string, name: string | undefined): void {
-    this.#signals.set(id, { startMs: this.#clock.monotonicMs() });
+  #started(id: string, name: string | undefined, engineStartMs: number): void {
+    const startMs = this.#clock.monotonicMs();
+    this.#signals.set(id, { startMs, engineStartMs });
     for (const [exitedId, entry] of this.#entries) {
       if (exitedId === id || (entry.exit.container === name && !entry.exit.hasRestarted)) {
         // A container is recreated under its name when its user has changed something.
         if (exitedId !== id) entry.crashesMs = [];
+        entry.restartedMs = startMs;
         this.#update(entry, { hasRestarted: true });
         this.#expire(entry);
       }
@@ -232,6 +261,15 @@ export class ContainerExits implements Indexed {
   }
 }
 
+/** Returns the monotonic time until which a container counts as being in a restart loop. */
+function loopEndMsOf({ crashesMs, restartedMs = Infinity, durationMs = Infinity }: Entry): number {
+  if (crashesMs.length < loopCrashesMin) return -Infinity;
+  const intervalMs = crashesMs.at(-1)! - crashesMs.at(-2)!;
+  const overdueMs = crashesMs.at(-1)! + Math.min(Math.max(2 * intervalMs, loopEndMsMin), loopEndMsMax);
+  // The interval includes Docker's delay of up to a minute, for which a deployment should not have to wait again.
+  return Math.min(overdueMs, restartedMs + Math.max(2 * durationMs, recoveryMsMin));
+}
+
 function causeOf(exitCode: number, signals: Signals, nowMs: number): ContainerExit['cause'] {
   const { stopMs = -Infinity, killMs = -Infinity, memoryMs = -Infinity } = signals;
   if (nowMs - stopMs < signalCauseMs) return 'stopped';
@@ -241,9 +279,9 @@ function causeOf(exitCode: number, signals: Signals, nowMs: number): ContainerEx
 }
 
 /** Names the services of a container that exited before it was registered. A one-off job has a service's labels too. */
-function labelledServices(labels: Readonly<Record<string, string>>): readonly string[] {
-  const isOneOff = labels['com.docker.compose.oneoff']?.toLowerCase() === 'true';
-  return isOneOff || labels['SERVICE_IGNORE'] ? [] : requestedNames(labels);
+function labelledServices(labels: Readonly<Record<string, string>>, labelNamespace: string): readonly string[] {
+  const names = requestedNames(labels);
+  return names.length === 0 || isExcluded({ Id: '', Config: { Labels: labels } }, labelNamespace) ? [] : names;
 }
 
 function deployedServices(labels: Readonly<Record<string, string>>): readonly string[] {

@@ -89,3 +89,4 @@ export {
   isDeliberate,
 } from './containers/deployed-container.ts';
 export { checkAdvicePrefix } from './text/check-advice.ts';
+export type { ContainerVerdict } from './containers/container-verdict.ts';

@@ -2,7 +2,7 @@
  * The report that each agent sends to the leader, so that any host can explain any other. It holds only what the
  * catalog lacks: services and check results are read from the catalog.
  */
-import { type DeployedContainer, deployedNameOf, mayBelongTo } from '../lib/index.ts';
+import { type ContainerVerdict, type DeployedContainer, deployedNameOf, mayBelongTo } from '../lib/index.ts';
 import type { AgentProblem } from './problem.ts';
 import type { DCRequest, WriteRequest } from './query-options.ts';
 import type { TimelineEvent } from './timeline.ts';
@@ -42,6 +42,8 @@ export interface ReportedContainer {
   readonly requestedNames?: readonly string[];
   /** Why Docker could not start the container. */
   readonly startError?: string;
+  /** Agents up to version 0.6.0 give none. Other hosts get only its state and its fault. */
+  readonly verdict?: ContainerVerdict;
 }
 
 export interface ReportedService {

@@ -22,7 +22,7 @@ export {
   warningsOfIgnored,
 } from './ps-output.ts';
 export { findingParagraphs, problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
-export { toJsonRow, toJsonRows } from './json-row.ts';
+export { toJsonRow, toJsonRows, toVerdictRows } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';
 export { clusterAvailability } from './cluster-availability.ts';

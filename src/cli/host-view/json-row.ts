@@ -1,6 +1,7 @@
 /** Converts a host row to the data that `-format=json` prints. */
 import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/lib/index.ts';
 import { faultLabelOf, type HostRow, stateName } from '../../views/index.ts';
+import type { Host } from './fetch-host.ts';
 import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
 
 /**
@@ -14,6 +15,16 @@ export function toJsonRows(rows: readonly HostRow[], deployed: readonly Deployed
   return [
     ...rows.map((row) => ({ ...toJsonRow(row), ...(row.container && faults.get(row.container.id)) })),
     ...broken.filter(({ id }) => !listed.has(id)).map(rowOfBroken),
+  ];
+}
+
+/** The planner also needs the verdicts on containers without a service. Earlier planners skip a row without an address. */
+export function toVerdictRows({ view, containers }: Pick<Host, 'view' | 'containers'>): readonly object[] {
+  const listed = new Set(view.rows.map(({ container }) => container?.id));
+  const others = containers.filter(({ id, compose }) => compose !== undefined && !listed.has(id));
+  return [
+    ...view.rows.map(toJsonRow),
+    ...others.map(({ name, verdict }) => ({ container: name, address: null, verdict })),
   ];
 }
 
@@ -56,6 +67,7 @@ export function toJsonRow(line: HostRow): object {
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
     ...(container?.warnings && { warnings: container.warnings }),
+    ...(container?.verdict && { verdict: container.verdict }),
     checks: checks.map(({ CheckID, Name, Status, Output, Notes }) => ({
       id: CheckID,
       name: Name,

@@ -115,7 +115,8 @@ export function matchingRows({ view }: Host, target: string): readonly HostRow[]
  */
 export function allPassing(host: Host, target: string | undefined): boolean {
   const lines = target === undefined ? host.view.rows : matchingRows(host, target);
-  const hasEnded = lines.length === 0 && host.stoppedContainers.some(({ name }) => name === target);
+  const isBatchWorker = host.containers.some(({ name, verdict }) => name === target && verdict?.isBatchWorker);
+  const hasEnded = lines.length === 0 && !isBatchWorker && host.stoppedContainers.some(({ name }) => name === target);
   const hasBroken = host.deployed.some((each) => isBroken(each) && each.name === (target ?? each.name));
   return !hasEnded && !hasBroken && lines.every(({ state }) => isHealthy(state));
 }

@@ -5,7 +5,8 @@
 import { isDataMount } from '../../base/lib/index.ts';
 import { isCopy } from '../derivation/copies.ts';
 import { overlap } from '../input/data-names.ts';
-import { type Container, type ContainerMount, type Host, isFailing } from '../input/hosts.ts';
+import type { Container, ContainerMount, Host } from '../input/hosts.ts';
+import { isFailing } from '../input/verdicts.ts';
 import { repositoryOf } from '../input/images.ts';
 import type { Mount, Service } from '../input/project.ts';
 import { endsLike, isResolvedTo } from '../paths/relative-paths.ts';

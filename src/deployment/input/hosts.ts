@@ -1,19 +1,16 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { posix } from 'node:path';
-import { type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
-import { areFilesOfDeployment, portOriginOf } from '../../host/registrator/index.ts';
+import { type ContainerVerdict, type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
+import { areFilesOfDeployment, portOriginOf, withRestoredHealth } from '../../host/registrator/index.ts';
 import { type ContentsByPath, readContents } from './contents.ts';
 import { pathWithin, withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
 import type { Network } from './project.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
-import type { Workstation } from './workstation.ts';
 
 /** The name of the agent's container and of its image in compose/host. */
 const agentName = 'portolan';
-/** The longest delay of Docker between two restarts, in ms. A container that has run for longer has recovered. */
-const restartLoopMs = 60_000;
 
 /** One line of the template in deploy/application/hosts.sh. It omits the environment, which holds secrets. */
 interface InspectedContainer {
@@ -37,7 +34,7 @@ interface InspectedContainer {
     readonly Status: string;
     readonly ExitCode: number;
     readonly StartedAt: string;
-    readonly Health?: { readonly Status: string } | null;
+    readonly Health?: { readonly Status: string; readonly FailingStreak?: number } | null;
   };
   readonly mounts: readonly (EngineMount & { readonly Name?: string; readonly Destination: string })[] | null;
   /** The script of version 0.4.0 reports neither this nor the ports. */
@@ -46,13 +43,14 @@ interface InspectedContainer {
   readonly ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
 }
 
-/** One row of `portolan ps -format=json`. */
+/** One row of `portolan ps -format=json`, or of `portolan deployment-verdict`. */
 interface ServiceRow {
   readonly container: string | null;
   readonly port: string;
   readonly service: string | null;
   readonly address: string | null;
   readonly privateTo?: readonly string[];
+  readonly verdict?: ContainerVerdict;
   /** Version 0.3.0 prints no notes. */
   readonly checks: readonly { readonly id: string; readonly status: string; readonly notes?: string }[];
 }
@@ -113,8 +111,12 @@ export interface Container {
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
   readonly isInMaintenance: boolean;
-  /** Whether it runs, and neither Docker nor the agent reports a failure or a drain. */
+  /** Whether it can take calls at this moment. A container in a restart loop can do so between its crashes. */
   readonly isServing: boolean;
+  /** Whether one of its checks is in the state `warning`. */
+  readonly hasWarning: boolean;
+  /** Agents up to version 0.6.0 give none. */
+  readonly verdict: ContainerVerdict | undefined;
   /** Whether Compose would replace it, or one of the files that Compose has copied into it has changed. */
   readonly isOutdated: boolean;
   readonly hasChangedFile: boolean;
@@ -257,6 +259,8 @@ function containerOf(
   const maintenance = checks.filter(({ id }) => id.startsWith('_service_maintenance:'));
   const drains = maintenance.filter(({ notes }) => notes === undefined || isDrainReason(notes));
   const isRunning = state.Status === 'running';
+  const verdict = allRows.find(({ container }) => container === name)?.verdict;
+  const health = verdict?.health ?? restoredHealthOf(state);
   const actions = dryRun.containers.get(name) ?? [];
   const hasChangedFile = withChangedFile.includes(name);
   return {
@@ -267,7 +271,7 @@ function containerOf(
     isOneOff: inspected.oneOff?.toLowerCase() === 'true',
     isDeployed: areFilesOfDeployment(inspected.configFiles ?? ''),
     directory: posix.dirname((inspected.configFiles ?? '').split(',')[0]!),
-    health: state.Health?.Status,
+    health,
     image: inspected.image,
     imageId: inspected.imageId,
     status: state.Status,
@@ -296,10 +300,9 @@ function containerOf(
     mayBeWorker: inspected.worker === 'true',
     isDrained: drains.length > 0,
     isInMaintenance: maintenance.length > drains.length,
-    isServing:
-      isRunning &&
-      (state.Health?.Status ?? 'healthy') === 'healthy' &&
-      checks.every(({ status }) => status !== 'critical'),
+    isServing: isRunning && (health ?? 'healthy') === 'healthy' && checks.every(({ status }) => status !== 'critical'),
+    hasWarning: checks.some(({ status }) => status === 'warning'),
+    verdict,
     // Compose names every running container, so one that it omits is not known to be up to date. It also omits one
     // that is between two runs at that moment.
     isOutdated:
@@ -309,6 +312,13 @@ function containerOf(
     hasChangedFile,
     isSurplus: actions.includes('Removing'),
   };
+}
+
+/** The report lacks the healthcheck's `retries`, so a single failed probe confirms the status `unhealthy`. */
+function restoredHealthOf({ Health, ...state }: InspectedContainer['state']): string | undefined {
+  if (!Health) return undefined;
+  const inspect = { Id: '', State: { ...state, Health }, Config: { Healthcheck: { Retries: 1 } } };
+  return withRestoredHealth(inspect).State?.Health?.Status;
 }
 
 /** Returns the path that a link records for some data, or for a directory that contains it. */
@@ -325,14 +335,6 @@ export function linkedPathOf({ dataLinks }: Host, dataName: string): string | un
 /** Returns the image from which the script starts its short-lived containers on a host. */
 export function agentImageOf({ containers }: Host): string {
   return containers.find(({ name }) => name === agentName)?.image ?? agentName;
-}
-
-/** A container in a restart loop is running between its crashes. */
-export function isFailing(
-  { status, exitCode, restartCount, startedMs }: Container,
-  { nowMs = Infinity }: Workstation,
-): boolean {
-  return status === 'running' ? restartCount > 0 && nowMs - startedMs < restartLoopMs : exitCode !== 0;
 }
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));

@@ -55,6 +55,8 @@ function containerRow({ project }: Situation, site: Site, container: Container):
     !isOneOff && service.hosts !== undefined && !isListed(site) && 'not one of its hosts',
     !isOneOff && isInFile && image !== service.image && `the file has ${service.image}`,
   ];
-  const state = containerStateOf({ ...container, isJob: service.isJob });
+  const inferred = containerStateOf({ ...container, isJob: service.isJob });
+  // Only the file shows that other services wait for this one to complete.
+  const state = inferred === 'completed' ? inferred : (container.verdict?.state ?? inferred);
   return applicationRowOf(host.name, { ...container, state, restarts, imageId: shortIdOf(container.imageId) }, notes);
 }

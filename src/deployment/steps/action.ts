@@ -10,10 +10,11 @@ import type { Step } from './step.ts';
 /**
  * - `update` gives the service new containers.
  * - `repair` starts or removes containers.
- * - `wait` only waits until the containers are healthy or have completed.
+ * - `wait` only waits until unchanged containers take calls.
+ * - `confirm` waits until unchanged containers that take calls also have a good verdict.
  * - `repeat` runs a completed task again, as each deployment does.
  */
-export type Effect = 'update' | 'repair' | 'wait' | 'repeat' | 'none';
+export type Effect = 'update' | 'repair' | 'wait' | 'confirm' | 'repeat' | 'none';
 
 /** One row of the plan. */
 export interface Action {

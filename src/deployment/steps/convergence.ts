@@ -2,6 +2,7 @@
 import { formatFullList } from '../../views/index.ts';
 import { hasChangedPortOrigin } from '../derivation/port-labels.ts';
 import type { Container } from '../input/hosts.ts';
+import { hasUnassessedRestarts, isInDoubt, isWorkingBatchWorker } from '../input/verdicts.ts';
 import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
 import { type Action, action, type Effect } from './action.ts';
 import { canRunStopHooks } from './hooks.ts';
@@ -15,9 +16,9 @@ import {
   methodOf,
 } from './method.ts';
 import { awaitStep, type Probes, reloadSteps, replacementSteps } from './replacement.ts';
-import type { Step } from './step.ts';
+import type { Step, Tolerance } from './step.ts';
 
-export const verification = 'unchanged, wait until it is healthy';
+const verification = 'unchanged, wait until it is healthy';
 
 export function converge(situation: Situation, found: Site, earlier: readonly Action[], probes: Probes): Action {
   const recovery = recover(found);
@@ -64,11 +65,14 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     const steps = replacementSteps(situation, site, method, mustRecreate, probes);
     return result(methodDescriptions[method], 'update', ...steps);
   }
-  if (containers.length < service.replicas) return result('add replicas', 'repair', ...start);
+  // A verdict on an unchanged container must not stop the later rows. The verification reads it after all changes.
+  const tolerate = (tolerance: Tolerance): Step[] =>
+    containers.some(({ verdict }) => verdict !== undefined) ? [['tolerate', tolerance]] : [];
+  if (containers.length < service.replicas) return result('add replicas', 'repair', ...tolerate('faults'), ...start);
   if (containers.some(({ status }) => status !== 'running' && status !== 'restarting')) {
     return mayComplete(site) && containers.every(isCompleted)
       ? result('run again', 'repeat', ['up'], gate)
-      : result('start', 'repair', ...start);
+      : result('start', 'repair', ...tolerate('faults'), ...start);
   }
   if (containers.some((each) => each.isInMaintenance)) {
     situation.warnings.push(
@@ -76,13 +80,24 @@ export function converge(situation: Situation, found: Site, earlier: readonly Ac
     );
     return result('unchanged, in maintenance mode', 'none');
   }
-  if (recovery.steps.length > 0) return result('put back into service', 'repair', gate);
-  // A container in a restart loop is running between its crashes.
-  const isSteady = (each: Container): boolean => each.isServing && (each.restartCount === 0 || each.isRegistered);
-  const isRegisteredIfNeeded = gate[1] !== 'registered' || containers.every((each) => each.isRegistered);
-  return containers.every(isSteady) && isRegisteredIfNeeded
-    ? result('unchanged', 'none')
-    : result(verification, 'wait', gate);
+  warnOfWarningChecks(situation, site);
+  if (recovery.steps.length > 0) return result('put back into service', 'repair', ...tolerate('faults'), gate);
+  const isInService = (each: Container): boolean =>
+    each.isServing && !hasUnassessedRestarts(each) && (each.isRegistered || gate[1] !== 'registered');
+  if (!containers.every((each) => isInService(each) || isWorkingBatchWorker(each)))
+    return result(verification, 'wait', ...tolerate(situation.phase === 'verification' ? 'warnings' : 'faults'), gate);
+  return containers.some(isInDoubt)
+    ? result(verification, 'confirm', ...tolerate('warnings'), gate)
+    : result('unchanged', 'none');
+}
+
+function warnOfWarningChecks({ warnings, workstation }: Situation, { service, host, containers }: Site): void {
+  const container = containers.find(({ hasWarning }) => hasWarning);
+  if (container === undefined) return;
+  const history = container.verdict?.hasNeverPassed === true ? ', and has never passed' : '';
+  warnings.push(
+    `${service.name} on ${host.name} has a check in the state "warning"${history}. For its output, run:\n  ${workstation.hostCommand} cli -host=${host.name} ps ${container.name}`,
+  );
 }
 
 export function warnOfAvoidableDowntime({ project, warnings }: Situation, actions: readonly Action[]): void {

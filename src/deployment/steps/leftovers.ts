@@ -1,6 +1,7 @@
 /** Finds the containers that an interrupted deployment has left, and the steps that return to a consistent state. */
 import type { Container } from '../input/hosts.ts';
 import { restartPolicyOf } from '../input/project.ts';
+import { isProven } from '../input/verdicts.ts';
 import { isStateful, type Site } from '../placement.ts';
 import { startsFirst } from './method.ts';
 import type { Step } from './step.ts';
@@ -65,12 +66,12 @@ function select(site: Site): readonly Container[] {
   const aside = started.filter((each) => isAside(site, each));
   if (aside.length > 0) {
     const successors = started.filter(({ createdMs }) => createdMs > aside.at(-1)!.createdMs);
-    const hasSucceeded = successors.length > 0 && successors.every((each) => each.isServing && each.restartCount === 0);
+    const hasSucceeded = successors.length > 0 && successors.every(isProven);
     return hasSucceeded ? successors : aside;
   }
   if (isStateful(site) && !startsFirst(site))
     return started.length > 0 ? started : site.containers.slice(0, site.service.replicas);
   // A successor that Docker has restarted may be running only between two crashes.
-  const serving = started.filter((each) => each.isServing && (each.restartCount === 0 || started[0]!.isServing));
+  const serving = started.filter((each) => (started[0]!.isServing ? each.isServing : isProven(each)));
   return serving.length > 0 ? serving : started.slice(0, site.service.replicas);
 }

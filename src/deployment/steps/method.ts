@@ -1,4 +1,5 @@
 /** Chooses how the containers of one service on one host are replaced. */
+import { mayBeJob } from '../../host/registrator/index.ts';
 import { formatFullList } from '../../views/index.ts';
 import { isServer } from '../derivation/port-labels.ts';
 import { type Container, type ContainerMount, isFixedPort } from '../input/hosts.ts';
@@ -167,5 +168,5 @@ export function previousOf(site: Site): readonly Container[] {
 export function mayComplete(site: Site): boolean {
   const { service } = site;
   const isCalled = service.definition.ports !== undefined || settingsOf(site).has('cluster_ports');
-  return service.isJob || (!isCalled && /^(?:no|on-failure)/.test(restartPolicyOf(service)));
+  return service.isJob || mayBeJob(restartPolicyOf(service), isCalled);
 }

@@ -1,7 +1,8 @@
 /** Plans how the containers of one service on one host are replaced. */
 import { formatFullList } from '../../views/index.ts';
 import { derivedPortsOf } from '../derivation/port-labels.ts';
-import { type Container, isFailing } from '../input/hosts.ts';
+import type { Container } from '../input/hosts.ts';
+import { isFailing } from '../input/verdicts.ts';
 import { isStateful, settingsOf, type Site, type Situation } from '../placement.ts';
 import { followsStatedLimits } from '../severity.ts';
 import { stopHookSteps } from './hooks.ts';
@@ -123,12 +124,17 @@ export function replacementSteps(
   const volumes = anonymousVolumesOf(site).map(({ source, target }) => `${source}:${target}`);
   const trial = trialNameOf(site);
   const endTrial: Step[] = previous.some((each) => each.isRegistered) ? [['drain', host, 1, trial]] : [];
+  // A one-off container has no restart policy, so that of a batch worker ends after its first batch.
+  const trialGate: Step = previous.some(({ verdict }) => verdict?.isBatchWorker)
+    ? ['await', 'running-or-completed', uncheckedSeconds]
+    : awaitStep(site);
   return [
     ...keep,
     ...stop,
     ['trial', trial, ...volumes],
     ...reload,
-    ...gate,
+    trialGate,
+    ...probes.beforeCommit,
     ...endTrial,
     ['remove', host, trial],
     ['commit'],

@@ -5,7 +5,7 @@ import type { Service } from '../input/project.ts';
 import { isStateful, type Placement, type Site, type Situation } from '../placement.ts';
 import { type Action, removal, succession } from './action.ts';
 import { portChecks, replacementProbes, returnProbes } from './connections.ts';
-import { converge, verification } from './convergence.ts';
+import { converge } from './convergence.ts';
 import { checkStartHook } from './hooks.ts';
 import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from './removal.ts';
 
@@ -16,6 +16,7 @@ export function schedule(
 ): readonly Action[] {
   const actions: Action[] = [];
   const deferred: Action[] = [];
+  const confirmations: Action[] = [];
   const pending = new Set(placements.flatMap(({ leaving }) => leaving));
   const take = (sites: readonly Site[]): readonly Site[] => sites.filter((site) => pending.delete(site));
   // A service that only a variable names can come later in the order. It must respond already if it does not change.
@@ -56,11 +57,12 @@ export function schedule(
     for (const site of targets.toSorted((a, b) => isServing(a) - isServing(b))) {
       const action = deployTo(site, leaving);
       // An unchanged service that fails must not prevent the deployment of its fix, which may be in another service.
-      const isOnlyVerified = action.description === verification && !isAwaitedHealthy(service, placements);
-      (isOnlyVerified ? deferred : actions).push(action);
+      const isOnlyVerified = action.effect === 'wait' && !isAwaitedHealthy(service, placements);
+      if (action.effect === 'confirm') confirmations.push(action);
+      else (isOnlyVerified ? deferred : actions).push(action);
     }
   }
-  return [...actions, ...deferred, ...inRemovalOrder([...pending]).map(removal)];
+  return [...actions, ...deferred, ...inRemovalOrder([...pending]).map(removal), ...confirmations];
 }
 
 function isAwaitedHealthy({ name }: Service, placements: readonly Placement[]): boolean {

@@ -6,6 +6,12 @@ type Names = readonly string[];
 /** What new containers must show. `registered` needs passing services, and `completed` the exit code 0. */
 export type Condition = 'registered' | 'running' | 'running-or-completed' | 'completed';
 
+/**
+ * What a wait accepts from unchanged containers. `warnings` accepts a check in the state `warning`, unless the container
+ * has never passed. `faults` accepts any container that takes calls, such as one between the crashes of a restart loop.
+ */
+export type Tolerance = 'warnings' | 'faults';
+
 export type ImageStepKind = 'pull' | 'try_pull' | 'pull_or_build' | 'build';
 
 export type Round = 'survey' | 'images';
@@ -150,6 +156,8 @@ export type Step =
     ]
   /** Ends the next waits as soon as a new container is unhealthy or keeps restarting. */
   | readonly ['fail_early', restartsMax: number]
+  /** Applies to the waits of the current row. */
+  | readonly ['tolerate', Tolerance]
   /** Adds a sentence to the last line, which then does not claim that everything is up to date. */
   | readonly ['qualify_result', host: '-', text: string]
   | readonly ['await', condition: Condition, stableSeconds: number]
@@ -183,6 +191,7 @@ const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number
   run_hook: 4,
   set_restart: 4,
   qualify_result: 4,
+  tolerate: 5,
   list_contents: 5,
   list_local_contents: 5,
 };

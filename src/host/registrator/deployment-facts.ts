@@ -1,23 +1,15 @@
 /** Recognizes the containers of `portolan deploy`, and reads what tells whether they run as expected. */
 import type { ContainerInspect } from '../../base/interfaces/index.ts';
 import { composeLabels, labelsOf, shortId } from './engine/container-facts.ts';
+import { generalVariablesOf } from './labels/parse.ts';
+import { isIgnored } from './mapping/container-filter.ts';
 import { workerLabel } from './mapping/ports/derived-ports.ts';
+import { mayBeJob, type RunFacts, runFactsOf } from './runs.ts';
 
-export interface DeploymentFacts {
+export interface DeploymentFacts extends RunFacts {
   readonly imageId: string;
-  /** Wall-clock times in ms since 1970, or 0. */
-  readonly createdMs: number;
-  readonly startedMs: number;
-  readonly exitedMs: number;
-  readonly exitCode: number;
-  readonly wasOutOfMemory: boolean;
-  readonly restarts: number;
-  /** Whether Docker restarts it after any exit that was not requested. */
-  readonly restartsAlways: boolean;
   /** Whether it may be a job, for which the exit code 0 is a success. */
   readonly mayComplete: boolean;
-  /** The status of its HEALTHCHECK. */
-  readonly health?: string;
   /** Its `pids_limit`. A limit of 1 is omitted, because it is meant to be reached. */
   readonly processLimit?: number;
 }
@@ -32,33 +24,21 @@ export const areFilesOfDeployment = (configFiles = ''): boolean =>
 export const isDeployed = (labels: Readonly<Record<string, string>>): boolean =>
   areFilesOfDeployment(labels[composeLabels.configFiles]) && labels[composeLabels.oneOff]?.toLowerCase() !== 'true';
 
-/** Docker writes the year 1 for an event that has not happened. */
-const timeMsOf = (text = ''): number => Math.max(0, Date.parse(text) || 0);
-
-export function deploymentFactsOf(inspect: ContainerInspect): DeploymentFacts {
-  const { State: state = {} } = inspect;
-  const restartsAlways = ['always', 'unless-stopped'].includes(inspect.HostConfig?.RestartPolicy?.Name ?? '');
-  const health = state.Health?.Status;
+export function deploymentFactsOf(inspect: ContainerInspect, labelNamespace: string): DeploymentFacts {
   const processLimit = inspect.HostConfig?.PidsLimit ?? 0;
   return {
+    ...runFactsOf(inspect),
     imageId: shortId(inspect.Image?.replace(/^sha256:/, '') ?? ''),
-    createdMs: timeMsOf(inspect.Created),
-    startedMs: timeMsOf(state.StartedAt),
-    exitedMs: timeMsOf(state.FinishedAt),
-    exitCode: state.ExitCode ?? 0,
-    wasOutOfMemory: state.OOMKilled === true,
-    restarts: inspect.RestartCount ?? 0,
-    restartsAlways,
-    mayComplete: !restartsAlways && !isServer(inspect),
-    ...(health && health !== 'none' && { health }),
+    mayComplete: mayBeJob(inspect.HostConfig?.RestartPolicy?.Name, acceptsCalls(inspect, labelNamespace)),
     ...(processLimit > 1 && { processLimit }),
   };
 }
 
 /** A job can inherit a port and a HEALTHCHECK from a server's image, but that check then never passes. */
-function isServer(inspect: ContainerInspect): boolean {
-  const labels = labelsOf(inspect);
+function acceptsCalls(inspect: ContainerInspect, labelNamespace: string): boolean {
   if (Object.keys(inspect.HostConfig?.PortBindings ?? {}).length > 0) return true;
+  const general = generalVariablesOf(inspect, labelNamespace);
+  if (general.nonEmpty('cluster_ports') === undefined || isIgnored(general)) return false;
   const wasHealthy = inspect.State?.Health?.Log?.some(({ ExitCode }) => ExitCode === 0) === true;
-  return 'SERVICE_CLUSTER_PORTS' in labels && (!(workerLabel in labels) || wasHealthy);
+  return !(workerLabel in labelsOf(inspect)) || wasHealthy;
 }

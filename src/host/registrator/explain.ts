@@ -3,23 +3,24 @@
  * which setting changes that. The explanation is the reconciler's last result, so it matches the actual registrations.
  * It is computed here only for containers that the reconciler has not processed.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../../base/interfaces/index.ts';
-import { baseNameOf, runSliced, runSync } from '../../base/lib/index.ts';
+import { baseNameOf, type ContainerVerdict, runSliced } from '../../base/lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
 import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import { mayHaveStartError, startErrorOf } from './engine/start-error.ts';
 import { isListedAsStopped, listedExitCode, type StoppedContainerCache } from './engine/stopped-container-cache.ts';
-import { readVariablesSliced } from './labels/parse.ts';
+import { generalVariablesOf } from './labels/parse.ts';
 import { requestedNames } from './labels/requested-names.ts';
 import { isLoopbackHost } from './mapping/addresses/unusable-ips.ts';
-import { isIgnored, oneOffSkipReason } from './mapping/container-filter.ts';
-import { ContainerNotes } from './mapping/container-notes.ts';
+import { isExcluded } from './mapping/container-filter.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from './mapping/map-container.ts';
 import { ownershipOf } from './reconcile/ownership-metadata.ts';
 import type { Settings } from './option-validation.ts';
+import { endedRunOf, isCompletedBatch, type RunFacts, runFactsOf } from './runs.ts';
 
 /** The maximum number of stopped containers that are inspected for a start error. The engine lists the newest first. */
 const startErrorsMax = 20;
@@ -41,6 +42,10 @@ export interface ContainerExplanation {
    * The container's Compose project and service, used to suggest lines for the Compose file. Undefined outside Compose.
    */
   readonly compose?: { readonly project: string; readonly service: string };
+  /** Undefined for a stopped container that was not inspected. */
+  readonly run?: RunFacts;
+  /** The agent adds it, because it also depends on the checks and on earlier exits. */
+  readonly verdict?: ContainerVerdict;
   /** Undefined unless `portolan deploy` has created the container. */
   readonly deployment?: DeploymentFacts;
   /** The ID and the task definition family of the container's ECS task. Undefined outside ECS. */
@@ -124,6 +129,26 @@ export async function explain(
   return { engine: inspector.endpoint, containers };
 }
 
+/**
+ * Explains one container as the engine has it now, even if the reconciler has not yet had its events.
+ * @throws EngineError if the engine is unreachable or the container does not exist.
+ */
+export async function explainFresh(
+  context: ExplainContext,
+  reconciled: ReconciledExplanations,
+  containerRef: string,
+): Promise<Explanation> {
+  const inspect = await context.inspector.inspect(containerRef);
+  if (inspect === undefined) throw new EngineError(`No such container: ${containerRef}`, 404);
+  const known = reconciled.get(inspect.Id);
+  const isCurrent =
+    known !== undefined && known.state === inspect.State?.Status && isDeepStrictEqual(known.run, runFactsOf(inspect));
+  return {
+    engine: context.inspector.endpoint,
+    containers: [isCurrent ? known : await explainInspected(context, inspect)],
+  };
+}
+
 /** Returns whether `ref` is the container's name or a prefix of its ID, as the engine accepts them. */
 export function matchesContainerRef(ref: string, id: string, name: string): boolean {
   return ref.replace(/^\//, '') === name || (ref.length >= shortId(id).length && id.startsWith(ref));
@@ -134,12 +159,15 @@ export function isRelevant({ services, skipped }: ContainerExplanation): boolean
   return services.length > 0 || skipped.some(({ meant }) => !meant);
 }
 
-async function inspectAndExplain(
+async function inspectAndExplain(context: ExplainContext, id: string): Promise<ContainerExplanation | undefined> {
+  const inspect = await context.inspector.inspect(id);
+  return inspect && (await explainInspected(context, inspect));
+}
+
+async function explainInspected(
   { inspector, settings, clock }: ExplainContext,
-  id: string,
-): Promise<ContainerExplanation | undefined> {
-  const inspect = await inspector.inspect(id);
-  if (inspect === undefined) return undefined;
+  inspect: ContainerInspect,
+): Promise<ContainerExplanation> {
   if (!isRunning(inspect)) return explainMapping(inspect, undefined, emptyMapping, settings);
   const mapping = await runSliced(clock, mapContainerSliced(await inspector.factsOf(inspect, undefined), settings));
   return explainMapping(inspect, mapping, mapping, settings);
@@ -155,6 +183,7 @@ export function explainMapping(
   const { State: state } = inspect;
   const name = containerName(inspect);
   const startError = startErrorOf(inspect);
+  const run = runFactsOf(inspect);
   const requested = requestedNames(labelsOf(inspect), inspect.Config?.Env ?? []);
   return {
     id: shortId(inspect.Id),
@@ -163,7 +192,8 @@ export function explainMapping(
     state: state?.Status ?? 'unknown',
     startedAt: state?.Running === true ? (state.StartedAt ?? '') : '',
     ...composeOf(labelsOf(inspect)),
-    ...(isDeployed(labelsOf(inspect)) && { deployment: deploymentFactsOf(inspect) }),
+    run,
+    ...(isDeployed(labelsOf(inspect)) && { deployment: deploymentFactsOf(inspect, labelNamespace) }),
     ...ecsOf(labelsOf(inspect)),
     services: (mapping?.services ?? []).map(({ id, definition, port, decisions }) => ({
       id,
@@ -176,7 +206,8 @@ export function explainMapping(
     })),
     skipped: mapping?.skipped ?? [
       startError === undefined
-        ? notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect))
+        ? (betweenBatches(inspect, run) ??
+          notRunning(name, state?.Status ?? 'unknown', state?.ExitCode, labelsOf(inspect)))
         : notStarted(inspect, startError, requested, labelNamespace),
     ],
     notes,
@@ -244,10 +275,10 @@ function notStarted(
 ): Skipped {
   const labels = labelsOf(inspect);
   const bindings = Object.values(inspect.HostConfig?.PortBindings ?? {}).flatMap((each) => each ?? []);
-  const hasPort = 'SERVICE_CLUSTER_PORTS' in labels || bindings.some(({ HostIp = '' }) => !isLoopbackHost(HostIp));
-  const general = runSync(readVariablesSliced(inspect, labelNamespace, new ContainerNotes())).for(undefined);
-  const isExcluded = isIgnored(general) || oneOffSkipReason(inspect, general) !== undefined;
-  const isService = !isExcluded && (requested.length > 0 || (hasPort && composeLabels.service in labels));
+  const hasClusterPort = generalVariablesOf(inspect, labelNamespace).nonEmpty('cluster_ports') !== undefined;
+  const hasPort = hasClusterPort || bindings.some(({ HostIp = '' }) => !isLoopbackHost(HostIp));
+  const isService =
+    !isExcluded(inspect, labelNamespace) && (requested.length > 0 || (hasPort && composeLabels.service in labels));
   return {
     port: '',
     reason: `the container could not be started: ${startError}`,
@@ -255,6 +286,12 @@ function notStarted(
     set: [],
     meant: !isService,
   };
+}
+
+function betweenBatches({ State: state }: ContainerInspect, run: RunFacts): Skipped | undefined {
+  if (state?.Restarting !== true || !isCompletedBatch(endedRunOf(run))) return undefined;
+  const reason = 'the container is restarting (exit code 0)';
+  return { port: '', reason, hint: 'wait for its next run', set: [], meant: true };
 }
 
 function notRunning(

@@ -13,7 +13,19 @@ export { isTrue, variablesOf } from './labels/parse.ts';
 export { requestedNames } from './labels/requested-names.ts';
 export { clusterPortsMax, shortValueLengthMax } from './per-container-limits.ts';
 export { packDecisions, withDecisions } from './packed-decisions.ts';
-export { signalNumber } from './reconcile/stop-signals.ts';
+export { withRestoredHealth } from './engine/inferred-state.ts';
+export {
+  type EndedRun,
+  endedRunOf,
+  isCompletedBatch,
+  isFailedStart,
+  mayBeJob,
+  type RunFacts,
+  signalOfExit,
+  stableRunMs,
+  wasTerminated,
+} from './runs.ts';
+export { isStopSignal, signalNumber } from './reconcile/stop-signals.ts';
 export { hasReusableHostPort } from './mapping/ports/host-port-reuse.ts';
 export { parseClusterPortEntries } from './mapping/ports/cluster-port-label.ts';
 export { type PortOrigin, portOriginOf, workerLabel } from './mapping/ports/derived-ports.ts';
@@ -37,3 +49,4 @@ export { createRegistrator } from './reconcile/reconciler.ts';
 export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';
 export { settingsOf, validateRegistratorOptions } from './option-validation.ts';
+export { isExcluded } from './mapping/container-filter.ts';

@@ -79,9 +79,10 @@ export interface Registrator {
   reconcile(): void;
   /**
    * Explains the registrations of one container (by ID or name), or of all containers, including stopped ones.
+   * With `isFresh`, the one container is inspected even if no event has reported a change.
    * @throws EngineError if the engine is unreachable or the container does not exist.
    */
-  explain(containerRef?: string): Promise<Explanation>;
+  explain(containerRef?: string, options?: { readonly isFresh: boolean }): Promise<Explanation>;
   /** Explains the containers that are running or have services. This method sends no request. */
   trackedContainers(): readonly ContainerExplanation[];
   /** Reads what the running container of a service listens on. Returns undefined if this registrator has no such service. */

@@ -61,9 +61,9 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
     [...engines, exits, deployed].filter((each) => each !== undefined),
   );
   const name = request.name;
-  const countsConnections = request.query.has('connections');
+  const options = { countsConnections: request.query.has('connections'), isFresh: request.query.has('fresh') };
   const views = await Promise.all(
-    engines.map((engine, at) => viewOf(engine, lists?.[at], name === '' ? undefined : name, countsConnections)),
+    engines.map((engine, at) => viewOf(engine, lists?.[at], name === '' ? undefined : name, options)),
   );
   const found = views.filter((view) => view !== undefined);
   if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
@@ -73,7 +73,7 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   const view: RegistratorView = {
     settings,
     hostAddress: { ipv4, ipv6, source, reach, missing },
-    engines: found,
+    engines: found.map((each) => ({ ...each, containers: deployed?.withVerdicts(each.containers) ?? each.containers })),
     ...(name === '' && exits && { exits: exits.current }),
     ...(assessed.length > 0 && { deployed: assessed }),
   };
@@ -85,11 +85,11 @@ async function viewOf(
   engine: Registrator,
   list: SharedContainerList | undefined,
   container: string | undefined,
-  countsConnections: boolean,
+  { countsConnections, isFresh }: { readonly countsConnections: boolean; readonly isFresh: boolean },
 ): Promise<EngineView | undefined> {
   try {
     const containers =
-      list && container === undefined ? await list.renew() : (await engine.explain(container)).containers;
+      list && container === undefined ? await list.renew() : (await engine.explain(container, { isFresh })).containers;
     if (container === undefined || !countsConnections) return { status: engine.status(), containers };
     return { status: engine.status(), containers, connections: await engine.countConnections(container) };
   } catch (error) {

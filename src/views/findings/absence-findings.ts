@@ -7,6 +7,7 @@ import type { ReceivedHostReport, ReportedContainer } from '../../base/model/ind
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { notRegisteredFinding, startErrorFinding } from './container-findings.ts';
+import { faultLabelOf } from './deployed-findings.ts';
 import { ago, describeReportAge, type Finding, logsCommand, subjectOf } from './finding.ts';
 
 /**
@@ -29,7 +30,7 @@ export function absenceFindings(
       .toReversed()
       .filter(({ id, container, hasRestarted }) => !hasRestarted && !unstarted.has(id) && isFirst(container))
       .map(({ container, services, cause, at, exitCode, isRemoved }): Finding => {
-        const how = cause === 'stopped' ? 'was stopped' : `exited with code ${exitCode}`;
+        const how = cause === 'stopped' ? faultLabelOf(cause) : `exited with code ${exitCode}`;
         return {
           ...common,
           code: 'container_stopped',

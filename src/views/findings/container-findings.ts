@@ -3,7 +3,7 @@ import { type DeployedContainer, suggestsNameLabel } from '../../base/lib/index.
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
-import { deployedFinding } from './deployed-findings.ts';
+import { deployedFinding, kindOf } from './deployed-findings.ts';
 import { ago, type ContainerFinding, describeLastExit, logsCommand, subjectOf } from './finding.ts';
 
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deployed'>;
@@ -12,13 +12,6 @@ type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deploy
 const repeatedCrashesMin = 3;
 /** How long after the last crash they are reported, in ms. */
 const repeatedCrashesMs = 3_600_000;
-
-/** The code and the wording of each kind of unintended exit. */
-const failures = new Map<ContainerExit['cause'], readonly [code: ContainerFinding['code'], label: string]>([
-  ['crashed', ['container_crashed', 'crashed']],
-  ['out-of-memory', ['container_out_of_memory', 'ran out of memory']],
-  ['killed', ['container_killed', 'was killed']],
-]);
 
 /** Returns nothing for an agent that is down, because its report is outdated. */
 export function containerFindings(report: ReceivedHostReport, nowMs: number): readonly ContainerFinding[] {
@@ -65,18 +58,22 @@ function findingOfDeployed(
 const hasCrashedRepeatedly = ({ crashes = 0, at }: ContainerExit, nowMs: number): boolean =>
   crashes >= repeatedCrashesMin && nowMs - at < repeatedCrashesMs;
 
+/** An agent up to version 0.6.0 gives no verdict, so each of its restarting containers counts. */
+const isDownInRestartLoop = ({ state, verdict }: ReportedContainer): boolean =>
+  state === 'restarting' && (verdict === undefined || verdict.fault === 'restart-loop');
+
 /** Nothing says that a container that was not deployed should run, so only an unintended exit counts. */
 function findingsOfExits({ node, containers, exits }: Report, nowMs: number): readonly ContainerFinding[] {
   const unstarted = containers.flatMap((container) => {
     const isService = container.services.length > 0 || container.skipped.some(({ meant }) => !meant);
     return (isService && startErrorFinding(node, container)) || [];
   });
-  const restarting = new Set(containers.filter(({ state }) => state === 'restarting').map(({ id }) => id));
+  const restarting = new Set(containers.filter(isDownInRestartLoop).map(({ id }) => id));
   const exited = exits.toReversed().flatMap((exit): ContainerFinding[] => {
     const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved } = exit;
     if (unstarted.some((finding) => finding.container === container)) return [];
     if (restarting.has(id)) return [restartLoopFinding(node, container, services, exit, nowMs)];
-    const [code, label] = failures.get(cause) ?? [];
+    const [code, label] = cause === 'stopped' || cause === 'finished' ? [] : kindOf(cause);
     if (hasCrashedRepeatedly(exit, nowMs) && (hasRestarted || code !== undefined))
       return [repeatedCrashFinding(node, exit, nowMs)];
     if (code === undefined || label === undefined || hasRestarted) return [];
@@ -99,9 +96,9 @@ export function startErrorFinding(node: string, container: ReportedContainer): C
   const { name, startError, requestedNames = [] } = container;
   if (startError === undefined) return undefined;
   const services = [...new Set([...container.services.map((service) => service.name), ...requestedNames])];
-  const label = 'could not be started';
+  const [code, label] = kindOf('start-failed');
   return {
-    code: 'container_start_failed',
+    code,
     severity: 'critical',
     node,
     container: name,
@@ -139,9 +136,9 @@ export function restartLoopFinding(
   nowMs: number,
 ): ContainerFinding {
   const last = exit === undefined ? '' : ` ${describeLastExit(exit, nowMs)}`;
-  const label = 'is in a restart loop';
+  const [code, label] = kindOf('restart-loop');
   return {
-    code: 'restart_loop',
+    code,
     severity: 'critical',
     node,
     container,
@@ -154,10 +151,10 @@ export function restartLoopFinding(
 }
 
 function registrationFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
-  const { name, state, skipped, requestedNames = [] } = container;
+  const { name, skipped, requestedNames = [] } = container;
   const mistake = skipped.find(({ meant }) => !meant);
   if (mistake !== undefined) {
-    if (state === 'restarting') return restartLoopFinding(node, name, requestedNames, undefined, 0);
+    if (isDownInRestartLoop(container)) return restartLoopFinding(node, name, requestedNames, undefined, 0);
     return notRegisteredFinding(node, container, mistake);
   }
   return misconfigurationFinding(node, container);

@@ -23,7 +23,7 @@ const kinds: Readonly<Record<DeployedFault, Kind>> = {
 };
 
 /** A later version may report further faults. */
-const kindOf = (fault: DeployedFault): Kind =>
+export const kindOf = (fault: DeployedFault): Kind =>
   Object.hasOwn(kinds, fault) ? kinds[fault] : ['container_down', 'does not work'];
 
 export const faultLabelOf = (fault: DeployedFault): string => kindOf(fault)[1];

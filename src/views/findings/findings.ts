@@ -1,4 +1,5 @@
 /** Combines the catalog and the hosts' reports into the findings of one service or of the whole datacenter. */
+import { isBroken, readServiceMeta } from '../../base/lib/index.ts';
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
@@ -21,11 +22,12 @@ export function findingsOf(
 ): readonly Finding[] {
   const reportOf = new Map(reports.map((report) => [report.node, report]));
   const byService = groupBy(instances, ({ Service }) => Service.Service);
-  const available = new Set(
-    instances.filter(({ Checks }) => isDiscoverable(healthOf(Checks).state)).map(({ Service }) => Service.Service),
-  );
-  const isCovered = ({ services }: Finding): boolean =>
-    services.length > 0 && services.every((it) => available.has(it));
+  const discoverable = instances.filter(({ Checks }) => isDiscoverable(healthOf(Checks).state));
+  const available = namesOf(discoverable);
+  // A container in a restart loop takes calls between its crashes, which must not excuse its own fault.
+  const working = namesOf(discoverable.filter((each) => !hasBrokenContainer(each, reportOf.get(each.Node.Node))));
+  const isCovered = ({ services, isDeployed }: Finding): boolean =>
+    services.length > 0 && services.every((it) => (isDeployed ? working : available).has(it));
 
   const newestStarts = newestStartByService(reports);
   /** Returns whether each service of a failed container has got a new container since, perhaps on another host. */
@@ -64,6 +66,14 @@ export function findingsOf(
       ...ofNames,
     ].map((finding) => (isCovered(finding) ? { ...finding, severity: 'warning' } : finding)),
   );
+}
+
+const namesOf = (instances: readonly Instance[]): ReadonlySet<string> =>
+  new Set(instances.map(({ Service }) => Service.Service));
+
+function hasBrokenContainer({ Service }: Instance, report: ReceivedHostReport | undefined): boolean {
+  const isOwn = (id: string): boolean => readServiceMeta(Service.Meta).container?.startsWith(id) === true;
+  return (report?.deployed ?? []).some((each) => isBroken(each) && isOwn(each.id));
 }
 
 /** The findings about a container that may be running. They do not explain the checks of its instances. */

@@ -14,6 +14,12 @@ export interface Definition {
 
 type Container = SampleContainer & { status: string; image: string };
 
+function obstacleOf({ name, status, check }: Container, mustRegister: boolean): string | undefined {
+  if (status !== 'running') return `${status === 'exited' ? 'failed' : 'waiting'} ${name} is ${status}`;
+  if (check === undefined) return mustRegister ? `waiting ${name} is not in service` : undefined;
+  return check === 'passing' ? undefined : 'waiting the check is critical';
+}
+
 /** The host has the service `web` of the project `shop`, whose restart policy is `always`. */
 export class FakeHost {
   /** The image in the Compose file. A container of `broken` fails its check, or is in a restart loop if it has none. */
@@ -28,6 +34,8 @@ export class FakeHost {
   topLevel: object = {};
   /** How long new containers are watched. By default, a simulated container shows at once whether it works. */
   stableSeconds = 0;
+  /** Agents up to version 0.6.0 give none. */
+  givesVerdicts = true;
   /** The ID of the deployment that holds the project's lock. */
   lockId: string | undefined;
   readonly #definition: Definition;
@@ -128,7 +136,12 @@ export class FakeHost {
     const named = this.containers.filter(({ name }) => args.includes(name) || args.includes(`-container=${name}`));
     if (command === 'health') return 'Leader: 10.0.0.11:8300';
     if (command === 'members') return 'Node\nnode-a 10.0.0.11:8301 alive server';
-    if (command === 'ps') return serviceRows(this.containers);
+    if (command === 'ps') {
+      const withVerdicts = this.containers.map((each) => ({ ...each, verdict: { state: each.status } }));
+      return serviceRows(this.givesVerdicts ? withVerdicts : this.containers);
+    }
+    if (command === 'deployment-verdict')
+      return named.map((each) => obstacleOf(each, args.includes('-await=registered'))).find(Boolean) ?? 'ready';
     if (command === 'deployment-lock') return this.#lock(args);
     if (command === 'deployment-plan')
       return args.includes('-help')

@@ -175,12 +175,14 @@ describe('the result', { timeout }, () => {
       return undefined;
     }, {});
     host.stableSeconds = 1;
+    host.givesVerdicts = false;
     expect([(await workstation.run('deploy')).code, host.state]).toEqual([1, ['old running']]);
   });
 
   test('does not depend on how fast the agent responds', async () => {
     const isShort = (call: string): boolean => / wait -timeout=[24]s/.test(call);
     const host = hostWith((call) => (isShort(call) ? 'Timed out after 2s: context canceled' : undefined));
+    host.givesVerdicts = false;
     expect([(await workstation.run('deploy')).code, host.state]).toEqual([0, deployed]);
   });
 });

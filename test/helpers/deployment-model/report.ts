@@ -113,6 +113,11 @@ export function serviceRows(host: Host): readonly object[] {
   });
 }
 
+/** Returns the rows that `portolan deployment-verdict` adds. No container of the model fails. */
+export function verdictRows(host: Host): readonly object[] {
+  return host.containers.map(({ name, status }) => ({ container: name, address: null, verdict: { state: status } }));
+}
+
 /** Returns /etc/resolv.conf and /proc/net/route of a container on the default bridge. */
 export const resolverFiles = ({ hasAgentAsResolver }: Host): readonly string[] => [
   `nameserver ${hasAgentAsResolver ? '172.17.0.1' : '192.0.2.53'}`,

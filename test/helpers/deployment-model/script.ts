@@ -33,9 +33,8 @@ const modeledSteps: Steps = {
 /** These steps wait, test, prepare for a failure, or change something that the model does not have. */
 const ignoredSteps: ReadonlySet<string> = new Set(
   `advise await check_paths check_ports commit connect create_mount_points drain fail_early keep limit_restarts
-  normalize_context observe on_return reload_proxies remove_networks require run_hook set_networks set_restart`.split(
-    /\s+/,
-  ),
+  normalize_context observe on_return reload_proxies remove_networks require run_hook set_networks set_restart
+  tolerate`.split(/\s+/),
 );
 
 /** Matches the sections that the verification takes from the first report. */

@@ -63,7 +63,7 @@ describe('help', () => {
   });
 });
 
-test.each(['deployment-lock', 'deployment-plan', 'deployment-probe'])(
+test.each(['deployment-lock', 'deployment-plan', 'deployment-probe', 'deployment-verdict'])(
   'the internal command %s has help, but is not listed, completed or suggested',
   async (name) => {
     expect((await run([name, '-help'])).stdout).toContain(`Usage: portolan ${name} `);

@@ -12,7 +12,7 @@ test.each([
   [crashLoop, 'step_fail_early 8', 'failed at 80'],
   ['0 restarts, unhealthy', '', 'failed at 120'],
   ['0 restarts, unhealthy', 'step_fail_early 8', 'failed at 0'],
-])('a container with "%s" after "%s" has %s', (state, setting, result) => {
+])('without verdicts, a container with "%s" after "%s" has %s', (state, setting, result) => {
   const output = runFunctions(`unset SECONDS; SECONDS=0; ${setting}
     sleep() { SECONDS=$((SECONDS + 10)); }
     on() { echo "/web is running, ${state}"; }
@@ -38,5 +38,43 @@ test("a long wait prints its reason once, and a failure prints the healthcheck's
     'Timed out after 120s (PORTOLAN_TIMEOUT): web is running, 0 restarts, unhealthy',
     'The healthcheck of web printed: curl: not found',
     'listening',
+  ]);
+});
+
+const withVerdicts = `unset SECONDS; SECONDS=0 host=a report=$'### services a\\n[{"verdict":{}}]\\n### services b\\n[]'
+  sleep() { SECONDS=$((SECONDS + 10)); }`;
+const until = (seconds: number, word: string, then = 'echo ready'): string =>
+  `if ((SECONDS < ${seconds})); then echo ${word} web; else ${then}; fi`;
+
+test.each([
+  ['echo failed web', '', 'failed at 0'],
+  ['echo waiting web', '', 'failed at 120'],
+  ['echo recovering web', '', 'failed at 150'],
+  [until(170, 'starting'), '', 'passed at 170'],
+  [until(170, 'starting'), 'PORTOLAN_TIMEOUT=120', 'failed at 120'],
+  [until(170, 'starting-again'), '', 'passed at 170'],
+  ['echo starting-again $SECONDS restarts', '', 'failed at 140'],
+  [until(900, 'working', '((SECONDS > 950)) && echo ready'), 'PORTOLAN_TIMEOUT=120', 'passed at 960'],
+  ['echo a warning >&2; echo ready', '', 'passed at 0'],
+  ['false', 'on() { false; }', 'failed at 0'],
+])('the wait for an agent that runs "%s" after "%s" has %s', (response, setting, result) => {
+  const output = runFunctions(`${withVerdicts}
+    on() { :; }; ${setting}
+    agent() { ${response}; }
+    if await_condition registered 0 web; then echo passed at $SECONDS; else echo failed at $SECONDS; fi`);
+  expect(output.at(-1)).toBe(result);
+});
+
+test('a wait takes one round trip with verdicts, and two on a host without them', () => {
+  const output = runFunctions(`${withVerdicts}
+    exec 8>&1
+    on() { echo "$1 $2" >&8; echo '/web is running, 0 restarts'; }
+    agent() { echo "$1 \${*:3}" >&8; [ "$3" = wait ] && echo Passing || echo ready; }
+    step_fail_early 8; step_tolerate warnings
+    for host in a b; do await_condition running 0 web; done`);
+  expect(output).toEqual([
+    'a deployment-verdict -await=running -stable=0s -timeout=2s -max-restarts=8 -tolerate=warnings web',
+    'b inspect',
+    'b wait -timeout=2s -container=web',
   ]);
 });

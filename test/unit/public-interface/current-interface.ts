@@ -1,10 +1,12 @@
 // Lists the names that users' programs and files depend on, as the source defines them today.
 import { commands, internalCommands } from '../../../src/cli/command-table.ts';
+import { readinessWords } from '../../../src/cli/shared/containers/readiness.ts';
 import { problemKinds } from '../../../src/base/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
 import { captures, sourceText, textOf } from '../docs/source-text.ts';
 import { sourceAndManualNames, tables } from '../docs/tables.ts';
 import { parametersOf } from './route-parameters.ts';
+import { scriptPhrases } from './script-phrases.ts';
 
 /** Returns the code spans in the first column of generated tables. Another test compares these tables with the source. */
 function firstColumnOf(...names: readonly string[]): string[] {
@@ -51,8 +53,10 @@ export async function currentInterface(): Promise<string[]> {
     metric: firstColumnOf('metrics', 'process metrics'),
     // This list also has the parameters that a route reads only for some results, such as `raw` for an existing key.
     parameter: captures(sourceText, /\bquery\.(?:get|has|all|bytes)\('([\w-]+)'\)/g),
+    phrase: await scriptPhrases(),
     problem: Object.keys(problemKinds),
     route: routes.flatMap((route) => [route, ...parameters.get(route)!.map((name) => `${route} ?${name}`)]),
+    'readiness-word': readinessWords.filter((word) => word !== 'passing'),
     ...clusterScriptNames(),
     'template-output': templateNamesOf('Outputs'),
     'template-parameter': templateNamesOf('Parameters'),

@@ -49,7 +49,8 @@ export type DeployedFault =
 export const isDeliberate = (fault: DeployedFault | undefined): boolean =>
   fault === 'stopped' || fault === 'paused' || fault === 'not-started';
 
-export const isBroken = ({ fault }: DeployedContainer): boolean => fault !== undefined && !isDeliberate(fault);
+export const isBroken = ({ fault }: Pick<DeployedContainer, 'fault'>): boolean =>
+  fault !== undefined && !isDeliberate(fault);
 
 /** Returns the service's name in the cluster, such as `shop-db`. */
 export const deployedNameOf = ({ project, service }: Pick<DeployedContainer, 'project' | 'service'>): string =>

@@ -1,6 +1,6 @@
 /** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
 import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
-import type { DeployedContainer, DeployedFault } from '../../lib/index.ts';
+import type { ContainerVerdict, DeployedContainer, DeployedFault } from '../../lib/index.ts';
 import type {
   ContainerExit,
   HostReport,
@@ -62,6 +62,9 @@ export const reportedContainer = record<ReportedContainer>({
   notes: strings,
   warnings: optOmitNil(strings),
   requestedNames: optOmitNil(strings),
+  verdict: optOmitNil(
+    record<Pick<ContainerVerdict, 'state' | 'fault'>>({ state: str, fault: optOmitEmpty(text<DeployedFault>()) }),
+  ),
   startError: optOmitEmpty(str),
 });
 

@@ -51,16 +51,25 @@ export async function findContainerServices(
   const ids = containers.length > 0 ? containers.map(({ id }) => id) : containerIdsIn(listed, reference);
   if (ids.length === 0) return undefined;
   if (ids.length > 1) throw new Error(`several containers match; use one of the IDs ${ids.join(', ')}`);
-  const [container] = containers;
+  const [container = { id: ids[0]!, name: reference }] = containers;
+  return servicesOf(container, listed);
+}
+
+/** @param container Only its ID and name are known if the agent has no registrator. */
+export function servicesOf(
+  container: Pick<ContainerExplanation, 'id' | 'name'> & Partial<ContainerExplanation>,
+  listed: readonly NodeService[],
+): ContainerServices {
+  const { id, name, state = 'unknown', startedAt, services = [], skipped = [] } = container;
   const listedIds = new Set(listed.map(({ ID }) => ID));
   return {
-    id: ids[0]!,
-    name: container?.name ?? reference,
-    isStopped: container?.startedAt === '',
-    skipReason: container?.skipped[0]?.reason ?? `it is ${container?.state ?? 'unknown'}`,
-    services: listed.filter((service) => containerOf(service).startsWith(ids[0]!)),
-    unlistedIds: (container?.services ?? []).map(({ id }) => id).filter((id) => !listedIds.has(id)),
-    startedAt: container?.startedAt ?? '',
+    id,
+    name,
+    isStopped: startedAt === '',
+    skipReason: skipped[0]?.reason ?? `it is ${state}`,
+    services: listed.filter((service) => containerOf(service).startsWith(id)),
+    unlistedIds: services.map((service) => service.id).filter((each) => !listedIds.has(each)),
+    startedAt: startedAt ?? '',
   };
 }
 

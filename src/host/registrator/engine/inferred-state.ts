@@ -68,3 +68,26 @@ export function asRestarted(inspect: ContainerInspect): ContainerInspect | undef
     NetworkSettings: { ...inspect.NetworkSettings, Ports: Object.fromEntries([...exposed, ...published]) },
   };
 }
+
+/** `isUnconfirmed` marks a state that was built from an event. */
+type PredictedState = ContainerState & { readonly isUnconfirmed?: true };
+
+/** Predicts the inspect response after a `die` event. The engine may instead report that it restarts the container. */
+export function asExited(inspect: ContainerInspect, exitCode: number, wallMs: number): ContainerInspect {
+  const State: PredictedState = {
+    ...inspect.State,
+    Status: 'exited',
+    Running: false,
+    Paused: false,
+    Restarting: false,
+    ExitCode: exitCode,
+    FinishedAt: new Date(wallMs).toISOString(),
+    isUnconfirmed: true,
+  };
+  return { ...inspect, State };
+}
+
+export function isExitUnconfirmed(inspect: ContainerInspect): boolean {
+  const state: PredictedState = inspect.State ?? {};
+  return state.isUnconfirmed === true;
+}

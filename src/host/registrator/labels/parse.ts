@@ -156,6 +156,11 @@ export function variablesOf(labels: Readonly<Record<string, string>>, env: reado
   return runSync(readVariablesSliced(inspect, 'portolan', new ContainerNotes())).all();
 }
 
+/** Returns the settings that apply to all ports, for a container that is not mapped, such as a stopped one. */
+export function generalVariablesOf(inspect: ContainerInspect, namespace: string): EffectiveVariables {
+  return runSync(readVariablesSliced(inspect, namespace, new ContainerNotes())).for(undefined);
+}
+
 function isTooLong({ key, name, value, source }: Variable, notes: ContainerNotes): boolean {
   const lengthMax = shortKeys.includes(key) ? shortValueLengthMax : valueLengthMax;
   if (name.length > variableNameLengthMax) {

@@ -4,7 +4,7 @@
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
-import { type EffectiveVariables, isTrue, type Variables } from '../labels/parse.ts';
+import { type EffectiveVariables, generalVariablesOf, isTrue, type Variables } from '../labels/parse.ts';
 import { matchesTerm } from '../labels/selector.ts';
 import type { Settings } from '../option-validation.ts';
 import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
@@ -59,6 +59,12 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
 export function isIgnored(applied: EffectiveVariables): boolean {
   const ignore = applied.nonEmpty('ignore');
   return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
+}
+
+/** Returns whether a container's own settings keep it from being a service. */
+export function isExcluded(inspect: ContainerInspect, labelNamespace: string): boolean {
+  const general = generalVariablesOf(inspect, labelNamespace);
+  return isIgnored(general) || oneOffSkipReason(inspect, general) !== undefined;
 }
 
 /** Skips containers of `docker compose run`. They have the service's labels but run a different command. */

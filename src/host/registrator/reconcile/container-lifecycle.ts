@@ -7,8 +7,9 @@ import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../base/lib/index.ts';
 import { containerName, isRunning } from '../engine/container-facts.ts';
 import type { RegistratorOptions } from '../options.ts';
+import { endedRunOf, isCompletedBatch, runFactsOf, signalOfExit, stableRunMs } from '../runs.ts';
 import { withClearAdvice } from '../state-check.ts';
-import { signalMax, type Stopping, stopReactionOf, StopSignals } from './stop-signals.ts';
+import { type Stopping, stopReactionOf, StopSignals } from './stop-signals.ts';
 
 export type Verdict = {
   /** The delay before the container must be inspected again, in ms. */
@@ -49,16 +50,12 @@ const restartDelayMs = 100;
  * the next start to estimate the restart delay.
  */
 const startSlackMs = 2_000;
-/** A run of this length ends a restart loop, in ms. The engine resets its restart delay after the same time. */
-const stableRunMs = 10_000;
 /**
  * The interval at which a stop or a restart loop is compared with the checks and the other instances, in ms. The
  * shorter interval applies just after a stop signal, when other replicas are most likely to be signalled too.
  */
 const inferredRecheckMs = 1_000;
 const earlyStopRecheckMs = 200;
-/** The offset that shells and the engine add to a signal number in an exit code. */
-const signalExitBase = 128;
 
 export class ContainerLifecycle {
   readonly signals = new StopSignals();
@@ -67,6 +64,8 @@ export class ContainerLifecycle {
   #startedAt = '';
   /** Whether the current run is known not to be part of a restart loop. */
   #isRunStable = false;
+  /** Whether the last run that has ended was successful. The starts up to it do not count as a loop. */
+  #hasCompletedBatch = false;
   #restartCount = 0;
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
@@ -74,6 +73,8 @@ export class ContainerLifecycle {
   /** Records an inspect response. Undefined means that the container was removed. */
   observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
     const state = inspect?.State;
+    if (inspect !== undefined && !isRunning(inspect))
+      this.#hasCompletedBatch = isCompletedBatch(endedRunOf(runFactsOf(inspect)));
     if (inspect !== undefined && state?.Running === true) {
       const startedAt = state.StartedAt ?? '';
       const first = this.#startedAt === '';
@@ -81,7 +82,7 @@ export class ContainerLifecycle {
         // The engine's restart count increases only for automatic restarts. If it has not increased, a user started the
         // container, which ends any restart loop.
         const restarts = first ? 0 : (inspect.RestartCount ?? 0) - this.#restartCount;
-        if (restarts <= 0) this.#starts.length = 0;
+        if (restarts <= 0 || this.#hasCompletedBatch) this.#starts.length = 0;
         for (let i = 0; i < Math.max(1, restarts); i++) this.#starts.push(nowMs);
         this.#addUnobservedStarts(inspect, nowMs, wallMs);
         // While a container runs, `FinishedAt` is the end of its previous run.
@@ -106,6 +107,7 @@ export class ContainerLifecycle {
   }
 
   #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
+    if (this.#hasCompletedBatch) return;
     const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
     if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
   }
@@ -153,7 +155,8 @@ export class ContainerLifecycle {
     const restarting = inspect?.State?.Restarting === true;
     // A container that waits for a restart is inspected repeatedly. A long wait shows that the container was already in
     // a restart loop before the registrator started.
-    const mayBeLooping = restarting && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
+    const mayBeLooping =
+      restarting && !this.#hasCompletedBatch && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
     const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
       case 'always':
@@ -192,7 +195,7 @@ export class ContainerLifecycle {
    * instead. This keeps the loop active while the engine delays the restart, which can take a minute.
    */
   #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
-    if (policy.flapCount === 0 || this.#starts.length < policy.flapCount) return undefined;
+    if (policy.flapCount === 0 || this.#hasCompletedBatch || this.#starts.length < policy.flapCount) return undefined;
     const [first, last] = [this.#starts[0]!, this.#starts.at(-1)!];
     if (last - first >= policy.flapWindowMs) return undefined;
     const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
@@ -231,11 +234,7 @@ function estimateRecentStarts({ RestartCount = 0, State }: ContainerInspect, now
   return Array.from({ length: starts }, (_, index) => lastMs - (starts - 1 - index) * delayMs);
 }
 
-/**
- * Returns whether an exit code indicates a failure. Code 0 is not a failure, and neither is termination by a signal.
- * Code 255 is a failure, because it is above the range of signal codes.
- */
+/** Returns whether `-deregister=on-success` keeps the services. Termination by a signal counts as a success there. */
 export function isFailure(exitCode: number): boolean {
-  if (exitCode === 0) return false;
-  return !(exitCode > signalExitBase && exitCode <= signalExitBase + signalMax);
+  return exitCode !== 0 && signalOfExit(exitCode) === undefined;
 }

@@ -9,6 +9,7 @@ import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
 import type { ContainerInspect, Random, Timer } from '../../../base/interfaces/index.ts';
 import { Backoff } from '../../../base/lib/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
+import { asExited } from '../engine/inferred-state.ts';
 import type { OpenConnections } from '../engine/open-connections.ts';
 import type { ContainerExplanation } from '../explain.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
@@ -143,18 +144,7 @@ export function takeExitInspect(
   record.pendingExit = undefined;
   if (!hasExited || inspect === undefined || deregister.kind === 'on-success') return undefined;
   record.needsAnotherStep = true;
-  return {
-    ...inspect,
-    State: {
-      ...inspect.State,
-      Status: 'exited',
-      Running: false,
-      Paused: false,
-      Restarting: false,
-      ExitCode: pendingExit!.exitCode,
-      FinishedAt: new Date(wallMs).toISOString(),
-    },
-  };
+  return asExited(inspect, pendingExit!.exitCode, wallMs);
 }
 
 /**

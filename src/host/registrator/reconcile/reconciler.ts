@@ -25,7 +25,15 @@ import { EngineInspector } from '../engine/inspector.ts';
 import { readListeningSockets } from '../engine/listening-sockets.ts';
 import { countOpenConnections, type OpenConnections } from '../engine/open-connections.ts';
 import { StoppedContainerCache } from '../engine/stopped-container-cache.ts';
-import { type ContainerExplanation, explain, type Explanation, matchesContainerRef, isRelevant } from '../explain.ts';
+import {
+  type ContainerExplanation,
+  explain,
+  explainFresh,
+  type Explanation,
+  type ReconciledExplanations,
+  matchesContainerRef,
+  isRelevant,
+} from '../explain.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { Registrator, RegistratorDeps, RegistratorStatus, StopMode } from '../registrator.ts';
 import { type Settings, settingsOf, withQualifiedIds } from '../option-validation.ts';
@@ -218,26 +226,25 @@ class Reconciler implements Registrator {
     };
   }
 
-  async explain(containerRef?: string): Promise<Explanation> {
+  async explain(containerRef?: string, { isFresh = false } = {}): Promise<Explanation> {
     const settings = this.#settings?.plain ?? (await this.#identifyEngine());
     // The stored explanations are not used while either connection is down, because they may be stale.
     const records =
       this.#engineConnection.isUp && this.#backendConnection.isUp ? this.#records : new Map<string, never>();
     if (!this.#engineConnection.isUp) this.#stopped.clear();
-    return explain(
-      { inspector: this.#inspector, stopped: this.#stopped, settings, clock: this.#deps.clock },
-      {
-        get: (id) => records.get(id)?.explanation,
-        all: () => [...records.values()].flatMap(({ id, explanation }) => (explanation ? [[id, explanation]] : [])),
-        find: (ref) => {
-          const matches = [...records.values()].filter(({ id, name }) => matchesContainerRef(ref, id, name));
-          // The existing container is preferred. A removed container whose services are kept can have the same name as
-          // its replacement.
-          return (matches.find(({ inspect }) => inspect !== undefined) ?? matches[0])?.explanation;
-        },
+    const context = { inspector: this.#inspector, stopped: this.#stopped, settings, clock: this.#deps.clock };
+    const reconciled: ReconciledExplanations = {
+      get: (id) => records.get(id)?.explanation,
+      all: () => [...records.values()].flatMap(({ id, explanation }) => (explanation ? [[id, explanation]] : [])),
+      find: (ref) => {
+        const matches = [...records.values()].filter(({ id, name }) => matchesContainerRef(ref, id, name));
+        // The existing container is preferred. A removed container whose services are kept can have the same name as
+        // its replacement.
+        return (matches.find(({ inspect }) => inspect !== undefined) ?? matches[0])?.explanation;
       },
-      containerRef,
-    );
+    };
+    if (isFresh && containerRef !== undefined) return explainFresh(context, reconciled, containerRef);
+    return explain(context, reconciled, containerRef);
   }
 
   trackedContainers(): readonly ContainerExplanation[] {

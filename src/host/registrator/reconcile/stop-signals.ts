@@ -4,9 +4,8 @@
  * reload.
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { runSync, stateNotePrefixes } from '../../../base/lib/index.ts';
-import { readVariablesSliced } from '../labels/parse.ts';
-import { ContainerNotes } from '../mapping/container-notes.ts';
+import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import { generalVariablesOf } from '../labels/parse.ts';
 import type { RegistratorOptions } from '../options.ts';
 
 /**
@@ -38,7 +37,7 @@ export const signalMax = 64;
  * SIGINT, SIGKILL and SIGTERM count as a stop for every container, in addition to its configured stop signal. SIGQUIT is excluded
  * because it makes a JVM print a thread dump.
  */
-const terminatingSignals: ReadonlySet<number> = new Set([2, 9, 15]);
+export const terminatingSignals: ReadonlySet<number> = new Set([2, 9, 15]);
 const stopSignalDefault = 15;
 
 /** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
@@ -49,6 +48,13 @@ export function signalNumber(text: string): number | undefined {
   if (base === undefined) return signalNumbers.get(name);
   return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
 }
+
+export const stopSignalOf = ({ Config: config }: ContainerInspect): number =>
+  signalNumber(config?.StopSignal ?? '') ?? stopSignalDefault;
+
+/** @param stopSignal The container's configured stop signal. */
+export const isStopSignal = (signal: number, stopSignal = stopSignalDefault): boolean =>
+  signal === stopSignal || terminatingSignals.has(signal);
 
 const taskStopNote = `${stateNotePrefixes.stopping} (ECS is stopping its task)`;
 const signalNote = new RegExp(String.raw`^${stateNotePrefixes.stopping} \(signal (\d+) at (\S+)\)`);
@@ -107,13 +113,14 @@ export class StopSignals {
   }
 
   /** Returns undefined if the container has received no stop signal in its current run. */
-  stopping({ Config: config, State: state }: ContainerInspect, nowMs: number): Stopping | undefined {
+  stopping(inspect: ContainerInspect, nowMs: number): Stopping | undefined {
     if (this.#isTaskStopping) return { note: taskStopNote, limitMs: Infinity };
-    const stopSignal = signalNumber(config?.StopSignal ?? '') ?? stopSignalDefault;
+    const { Config: config, State: state } = inspect;
+    const stopSignal = stopSignalOf(inspect);
     const timeoutS = config?.StopTimeout ?? stopTimeoutSecondsDefault;
     const stopLimitMs = timeoutS < 0 ? Infinity : timeoutS * 1000 + stopMarginMs;
     const stops = [...this.#received].flatMap(([number, { engineMs, localMs }]): Stopping[] => {
-      if (number !== stopSignal && !terminatingSignals.has(number)) return [];
+      if (!isStopSignal(number, stopSignal)) return [];
       // A signal from before the container's last start is ignored. Such events are replayed after a reconnect.
       if (engineMs <= Date.parse(state?.StartedAt ?? '') || !Number.isFinite(engineMs)) return [];
       const note = `${stateNotePrefixes.stopping} (signal ${number} at ${new Date(engineMs).toISOString()})`;
@@ -135,8 +142,7 @@ export function stopReactionOf(
   { onStop, labelNamespace }: Pick<RegistratorOptions, 'onStop' | 'labelNamespace'>,
 ): RegistratorOptions['onStop'] {
   const Config = { ...inspect.Config, Labels: { ...serviceLabels, ...inspect.Config?.Labels } };
-  const variables = runSync(readVariablesSliced({ ...inspect, Config }, labelNamespace, new ContainerNotes()));
-  const drains = variables.for(undefined).flag('drain_on_stop')?.value;
+  const drains = generalVariablesOf({ ...inspect, Config }, labelNamespace).flag('drain_on_stop')?.value;
   if (drains === undefined) return onStop;
   if (!drains) return 'none';
   return onStop === 'none' ? 'critical' : onStop;

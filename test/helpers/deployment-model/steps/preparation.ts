@@ -1,6 +1,6 @@
 /** The steps of deploy/application/preparation.sh. */
 import { type ComposeFile, merge } from '../compose-file.ts';
-import { resolverFiles, section, serviceRows } from '../report.ts';
+import { resolverFiles, section, serviceRows, verdictRows } from '../report.ts';
 import type { Command, Steps } from './command.ts';
 
 function dryRun(command: Command, host: string, ...services: readonly string[]): string {
@@ -15,7 +15,6 @@ function compareContent({ world }: Command, host: string, container: string, pat
 
 export const preparationSteps: Steps = {
   complete_round: (_command, _host, round) => section(`completed ${round}`),
-  list_services: ({ world }, host) => section(`services ${host}`, [JSON.stringify(serviceRows(world.host(host)))]),
   read_resolver: ({ world }, host) => section(`resolver ${host}`, resolverFiles(world.host(host))),
   read_capabilities: (_command, host) => section(`capabilities ${host}`, ['private-ports']),
   check_external: dryRun,
@@ -23,6 +22,12 @@ export const preparationSteps: Steps = {
   compare_content: compareContent,
   compare_variable: (command, host, container, path, variable) =>
     compareContent(command, host, container, path, command.world.workstation.variables[variable]),
+
+  list_services({ world, script }, name) {
+    const host = world.host(name);
+    const rows = [...(script.reportVersion >= 5 ? verdictRows(host) : []), ...serviceRows(host)];
+    return section(`services ${name}`, [JSON.stringify(rows)]);
+  },
 
   set_additions({ derivedFiles, file }, host, text) {
     derivedFiles.set(host, merge(file, JSON.parse(text) as ComposeFile));

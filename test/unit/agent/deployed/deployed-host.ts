@@ -33,7 +33,11 @@ export class DeployedHost extends Host {
 
   async startAgent(): Promise<this> {
     const { clock } = this;
-    const exits = new ContainerExits(clock, () => []);
+    const exits = new ContainerExits(clock, {
+      servicesOf: () => [],
+      stopSignalOf: () => undefined,
+      labelNamespace: 'portolan',
+    });
     const registrator = this.boot({}, silentLogger, { onEngineEvent: (event) => exits.record(event) });
     const call = (): Promise<unknown> => {
       const Entries = this.lockVersion ? [{ Name: 'shop-portolan-deployment-dc1', ModifyIndex: this.lockVersion }] : [];

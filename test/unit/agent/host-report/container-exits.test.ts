@@ -2,10 +2,17 @@ import { expect, test } from 'vitest';
 import { ContainerExits } from '../../../../src/agent/host-report/container-exits.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
+/** The containers have the stop signal SIGQUIT, as nginx does. */
+const containersWith = (services: readonly string[]) => ({
+  servicesOf: () => services,
+  stopSignalOf: () => 3,
+  labelNamespace: 'portolan',
+});
+
 /** Plays steps such as `kill 15`, `die 137` or `wait 5000` for one container, and returns its listed exits. */
 async function play(script: string, { services = ['orders'], labels = {} } = {}) {
   const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, () => services);
+  const exits = new ContainerExits(clock, containersWith(services));
   for (const step of script.split(', ')) {
     const [Action = '', value = ''] = step.split(' ');
     const Attributes = { ...labels, name: 'orders-1', image: 'orders:2', signal: value, exitCode: value };
@@ -19,6 +26,7 @@ async function play(script: string, { services = ['orders'], labels = {} } = {})
 test.each([
   ['a crash', 'die 1', 'crashed'],
   ['a crash after a reload signal', 'kill 1, die 1', 'crashed'],
+  ['a crash after the terminal was resized', 'kill 28, die 1', 'crashed'],
   ['a crash long after an ignored stop signal', 'kill 15, wait 600000, die 1', 'crashed'],
   ['a crash long after a child process ran out of memory', 'oom, wait 60000, die 1', 'crashed'],
   ['a crash with --rm', 'die 1, destroy', 'crashed'],
@@ -65,7 +73,7 @@ test.each([
   ['replicas that crash together', 'start a, start b, start c, die a, die b, die c', [undefined, undefined, undefined]],
 ])('the crashes of %s (%s) are counted as %j', async (_, script, counts) => {
   const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, () => ['orders']);
+  const exits = new ContainerExits(clock, containersWith(['orders']));
   for (const [Action = '', name = ''] of script.split(', ').map((step) => step.split(' '))) {
     const Actor = { ID: name.repeat(64), Attributes: { name, image: 'orders:2', exitCode: '1' } };
     exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
@@ -81,6 +89,7 @@ test('a crashed container stays listed while it exists', async () => {
 test('a container that exits before it is registered is listed only if a label names its service', async () => {
   const labels = { SERVICE_80_NAME: 'orders' };
   expect(await play('die 1', { services: [], labels })).toMatchObject([{ services: ['orders'] }]);
+  expect(await play('die 1', { services: [], labels: { ...labels, 'portolan.ignore': 'true' } })).toEqual([]);
   expect(await play('die 1', { services: [] })).toEqual([]);
   expect(await play('die 1', { services: [], labels: { ...labels, 'com.docker.compose.oneoff': 'True' } })).toEqual([]);
 });

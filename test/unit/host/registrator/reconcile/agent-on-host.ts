@@ -4,6 +4,7 @@ import { LocalState } from '../../../../../src/agent/local/local-state.ts';
 import { PersistedDefaultTokens } from '../../../../../src/agent/local/persisted-default-tokens.ts';
 import { createInstanceLookup, createLocalBackend } from '../../../../../src/agent/local/registrator-backend.ts';
 import { Registry } from '../../../../../src/agent/local/registry.ts';
+import type { EngineEvent } from '../../../../../src/base/interfaces/index.ts';
 import { createChecks } from '../../../../../src/host/checks/index.ts';
 import { recordType } from '../../../../../src/dns/wire/message.ts';
 import {
@@ -28,7 +29,10 @@ function unused(): never {
   throw new Error('these tests have no script checks and no alias checks');
 }
 
-export async function agentOnHost(options: Partial<RegistratorOptions> = {}) {
+export async function agentOnHost(
+  options: Partial<RegistratorOptions> = {},
+  onEngineEvent: (event: EngineEvent) => void = () => {},
+) {
   const { server, clock } = singleServer();
   const { caller } = server;
   const common = { clock, random: new SeededRandom(1), logger, metrics };
@@ -69,7 +73,7 @@ export async function agentOnHost(options: Partial<RegistratorOptions> = {}) {
     instancesOf: createInstanceLookup(caller, 'dc1', () => ['']),
   };
   const startRegistrator = (): Registrator => {
-    const registrator = createRegistrator({ ...common, engine, backend, options: optionsOf(options) });
+    const registrator = createRegistrator({ ...common, engine, backend, onEngineEvent, options: optionsOf(options) });
     registrator.start();
     return registrator;
   };

@@ -1,0 +1,17 @@
+import type { DeployedFault } from './deployed-container.ts';
+
+/** The agent's answer to whether a container works. Other components read it, and do not judge Docker's state again. */
+export interface ContainerVerdict {
+  /** The state that `portolan app ps` prints. */
+  readonly state: string;
+  /** Why the container does not do its work. A deployment in progress does not excuse it. */
+  readonly fault?: DeployedFault;
+  /** The status of its HEALTHCHECK, without the effects of a pause. */
+  readonly health?: string;
+  /** Set if its last run has ended successfully, and Docker is starting the next one or has just done so. */
+  readonly isBatchWorker?: boolean;
+  /** Set if Docker has restarted it so recently that a restart loop cannot be ruled out. */
+  readonly hasJustRestarted?: boolean;
+  /** Set if a deployed container has never passed its checks. That is unknown if it is older than the agent's process. */
+  readonly hasNeverPassed?: boolean;
+}

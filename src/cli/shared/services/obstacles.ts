@@ -1,0 +1,73 @@
+/** Says why the catalog does not list a service or a container as passing. Each function returns undefined if it does. */
+import type { AgentClient } from '../../../api-client/index.ts';
+import { readServiceMeta } from '../../../base/lib/index.ts';
+import type { NodeService } from '../../../base/model/index.ts';
+import { isStateCheckId } from '../../../host/registrator/index.ts';
+import { count, summarizeOutput } from '../../../views/index.ts';
+import {
+  containerOf,
+  type ContainerServices,
+  findContainerServices,
+  listAgentServices,
+} from '../containers/container-service-lookup.ts';
+import { countInstances, type HealthEntry, readInstances } from './service-health.ts';
+
+export function serviceObstacle(name: string, instances: readonly HealthEntry[], minimum: number): string | undefined {
+  if (instances.length === 0) return `the service ${name} is not registered, or the ACL token cannot read it`;
+  const passing = countInstances(instances.filter((each) => instanceObstacle(each) === undefined));
+  if (passing >= minimum) return undefined;
+  const failure = instances.map((each) => instanceObstacle(each)).find((each) => each !== undefined);
+  const summary = `the service ${name} has ${count(passing, 'passing instance')} and needs ${minimum}`;
+  return failure === undefined ? summary : `${summary}; ${failure}`;
+}
+
+export async function containerObstacle(
+  agent: AgentClient,
+  reference: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const container = await findContainerServices(agent, reference, await listAgentServices(agent, signal), signal);
+  if (container === undefined) return `the agent at ${agent.endpoint} knows no container ${JSON.stringify(reference)}`;
+  return await registrationObstacle(agent, { ...container, name: reference }, signal);
+}
+
+export async function registrationObstacle(
+  agent: AgentClient,
+  container: ContainerServices,
+  signal: AbortSignal,
+  { acceptsWarning = false } = {},
+): Promise<string | undefined> {
+  const { id, services, unlistedIds, skipReason } = container;
+  if (unlistedIds.length > 0) return `the service ${unlistedIds[0]} is not registered, or the ACL token cannot read it`;
+  if (services.length === 0 || container.isStopped)
+    return `the container ${container.name} is not in service: ${skipReason}`;
+  for (const { ID, Service: name } of services) {
+    const instances = await readInstances(agent, name, signal);
+    const own = instances.find(({ Service }) => Service.ID === ID && containerOf(Service).startsWith(id));
+    if (own === undefined) return `the catalog does not list ${ID}, or the ACL token cannot read its node`;
+    const obstacle = instanceObstacle(own, acceptsWarning);
+    if (obstacle !== undefined) return `${obstacle}${unusedPortHint(obstacle, own.Service, services)}`;
+  }
+  return undefined;
+}
+
+/** A check label without a port also applies to an unused one, such as that of a debugger. */
+function unusedPortHint(
+  obstacle: string,
+  failing: Pick<NodeService, 'Meta'>,
+  all: readonly Pick<NodeService, 'Meta'>[],
+): string {
+  const [port, ...ports] = [failing, ...all].map(({ Meta }) => readServiceMeta(Meta).containerPort);
+  const other = ports.find((each) => each !== port && each !== 0);
+  if (other === undefined || !/connection (?:refused|reset)/.test(obstacle)) return '';
+  return `. If port ${port} is unused, name another one in the check's label, as in SERVICE_${other}_CHECK_HTTP.`;
+}
+
+function instanceObstacle({ Node, Service, Checks }: HealthEntry, acceptsWarning = false): string | undefined {
+  const check =
+    Checks.find(({ CheckID }) => isStateCheckId(CheckID, Service.ID)) ??
+    Checks.find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'));
+  if (check === undefined) return undefined;
+  const detail = check.Output === '' ? check.Notes || 'no result yet' : summarizeOutput(check);
+  return `${Service.ID} on ${Node.Node}: the check "${check.Name}" is ${check.Status}: ${detail}`;
+}

@@ -1,0 +1,202 @@
+// Asks the commands about the same real containers, first with agents that give no verdicts and then after their upgrade.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import type { RegistratorView } from '../../../src/http/index.ts';
+import type { ApplicationRow } from '../../../src/views/index.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { currentRelease, earlierRelease, type Release } from '../calls-by-name/releases.ts';
+import { skipReason, TwoHosts } from './two-hosts.ts';
+
+const timeout = 1_200_000;
+vi.setConfig({ maxConcurrency: 6 });
+
+interface Answers {
+  readonly deploys: boolean;
+  readonly state: unknown;
+  readonly psExitCode: number;
+  readonly failing: number;
+  readonly deploysAgain: boolean;
+}
+
+interface Case {
+  readonly name: string;
+  readonly service: object;
+  /** Brings the deployed container `$1` into its state. */
+  readonly prepare?: string;
+  readonly expected: Partial<Answers>;
+  /** The answers that 0.6.0 has right, which must stay right with its agents. */
+  readonly earlier: readonly (keyof Answers)[];
+}
+
+const shell = (script: string) => ({ command: ['sh', '-c', script] });
+const server = { restart: 'unless-stopped', ports: ['8000'] };
+const untilTriggered = 'httpd -p 8000; until [ -e /trigger ]; do sleep 1; done';
+const trigger = 'docker exec -d "$1" touch /trigger';
+const afterRestarts = (count: number): string =>
+  `until [ "$(docker inspect -f '{{.RestartCount}}' "$1")" -ge ${count} ]; do sleep 3; done`;
+const working = {
+  deploys: true,
+  state: expect.stringMatching(/^(running|restarting)$/),
+  psExitCode: 0,
+  failing: 0,
+  deploysAgain: true,
+};
+const down = { deploys: true, state: 'exited', psExitCode: 1, failing: 1 };
+
+const cases: readonly Case[] = [
+  {
+    name: 'warning',
+    service: { ...server, volumes: ['data:/data'], labels: { SERVICE_CHECK_EXEC: 'test -e /ready' } },
+    expected: { deploys: false, state: 'running', failing: 0, deploysAgain: false },
+    earlier: ['deploys', 'state', 'failing'],
+  },
+  {
+    name: 'crashes',
+    service: { ...server, ...shell(`${untilTriggered}; sleep 20; exit 1`) },
+    prepare: `${trigger}; ${afterRestarts(3)}`,
+    expected: { deploys: true, state: 'restarting', psExitCode: 1, failing: 1, deploysAgain: false },
+    earlier: ['deploys', 'psExitCode'],
+  },
+  { name: 'short-batch', service: { restart: 'unless-stopped', ...shell('sleep 4') }, expected: working, earlier: [] },
+  {
+    name: 'registered-batch',
+    service: { ...server, ...shell('httpd -p 8000; sleep 8') },
+    prepare: afterRestarts(6),
+    expected: working,
+    earlier: [],
+  },
+  {
+    name: 'thread-dump',
+    service: {
+      ports: ['8000'],
+      mem_limit: '16m',
+      memswap_limit: '16m',
+      ...shell(`trap : QUIT; ${untilTriggered}; exec dd if=/dev/zero of=/dev/null bs=64M count=1`),
+    },
+    prepare: `docker kill -s QUIT "$1"; ${trigger}; docker wait "$1"`,
+    expected: down,
+    earlier: ['deploys', 'state'],
+  },
+  {
+    name: 'ports-variable',
+    service: { environment: { SERVICE_CLUSTER_PORTS: '8000' }, ...shell(untilTriggered) },
+    prepare: `${trigger}; docker wait "$1"`,
+    expected: down,
+    earlier: ['deploys', 'state'],
+  },
+];
+
+describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeout }, () => {
+  let cluster: TwoHosts;
+  let earlier: Release, current: Release;
+
+  const host = () => cluster.hosts[1];
+  const token = (): string =>
+    readFileSync(join(cluster.workstation.clusterDirectory, 'secrets/viewer.token'), 'utf8').trim();
+  const get = (path: string): Promise<string> =>
+    host().sh('curl -fsS --noproxy "*" -H "X-Consul-Token: $1" "http://127.0.0.1:8500$2"', token(), path);
+  const app = ({ directory }: Release, command: string): Promise<string> =>
+    cluster.workstation.type(`PORTOLAN_TIMEOUT=30 ${process.execPath} ${directory}/dist/portolan.js app ${command}`);
+
+  function write(name: string, service: object, others: object = {}): string {
+    const services = Object.entries({ app: service, ...others }).map(([key, settings]) => [
+      key,
+      { image: 'acme/app', pull_policy: 'never', 'x-hosts': [host().address], ...settings },
+    ]);
+    return cluster.write({ name, services: Object.fromEntries(services), volumes: { data: {} } });
+  }
+
+  async function deploys(release: Release, file: string): Promise<boolean> {
+    const output = await app(release, `deploy -f ${file} 2>&1 || echo failed`);
+    if (output.endsWith('failed')) expect(output).toContain('the deployment stopped at');
+    return !output.endsWith('failed');
+  }
+
+  async function scrape(project: string): Promise<number> {
+    const line = new RegExp(`^consul_agent_deployed_failing\\{.*project="${project}".*\\} (\\d+)`, 'm');
+    return Number(line.exec(await get('/v1/agent/metrics?format=prometheus'))?.[1]);
+  }
+
+  async function answersOf(
+    release: Release,
+    project: string,
+    { service, prepare = '', expected }: Case,
+  ): Promise<Partial<Answers>> {
+    const file = write(project, service);
+    const container = `${project}-app-1`;
+    const isDeployed = await deploys(release, file);
+    if ((await cluster.containersOf(project)).length === 0) return { deploys: isDeployed };
+    await host().sh(prepare, container);
+    const [row] = JSON.parse(await app(release, `ps -f ${file} --format json`)) as ApplicationRow[];
+    const ps = 'docker exec -e "CONSUL_HTTP_TOKEN=$1" portolan portolan ps "$2" >/dev/null && echo 0 || echo $?';
+    const answers = {
+      deploys: isDeployed,
+      state: row?.state,
+      psExitCode: Number(await host().sh(ps, token(), container)),
+      failing: await scrape(project),
+      ...('deploysAgain' in expected && { deploysAgain: await deploys(release, file) }),
+    };
+    if (prepare !== '') await host().docker('rm', '--force', container);
+    return answers;
+  }
+
+  beforeAll(async () => {
+    [earlier, current] = [await earlierRelease('0.6.0'), await currentRelease()];
+    cluster = await TwoHosts.create();
+    await cluster.setUp(earlier);
+  }, timeout);
+
+  afterAll(() => cluster?.close(), timeout);
+
+  describe('with the agents of 0.6.0', () => {
+    test.concurrent.each(cases)('is no worse than before for $name', async (each) => {
+      const answers = await answersOf(current, `earlier-${each.name}`, each);
+      expect(answers).toMatchObject(Object.fromEntries(each.earlier.map((key) => [key, each.expected[key]])));
+    });
+  });
+
+  describe('with current agents', () => {
+    beforeAll(() => cluster.upgrade(current), timeout);
+
+    test.concurrent.each(cases)('is the same in all commands for $name', async (each) => {
+      expect(await answersOf(current, each.name, each)).toMatchObject(each.expected);
+    });
+
+    test('lets a retry release other services before it fails, and only warns after a restart of the agent', async () => {
+      const { service } = cases[0]!;
+      expect(await deploys(current, write('retry', service))).toBe(false);
+      const file = write('retry', service, { web: { ...server, depends_on: ['app'] } });
+      await expect(cluster.run(earlier, `deploy ${file}`, 'PORTOLAN_TIMEOUT=20')).rejects.toThrow('has never passed');
+      expect(await cluster.containersOf('retry')).toContainEqual(expect.stringMatching(/^web .* running$/));
+
+      await host().docker('restart', 'portolan');
+      const warnings = (): Promise<string> => get('/v1/health/state/warning').catch(() => '');
+      await waitUntil('the result of the check', async () => (await warnings()).includes('retry-app'), 120_000);
+      expect(await app(current, `deploy -f ${file} 2>&1`)).toContain('has a check in the state "warning".');
+    });
+
+    test('counts a worker that crashes at each start in 200 scrapes, also while Docker is slow', async () => {
+      const file = write('loop', { restart: 'always', ...shell(`${untilTriggered}; exit 1`) });
+      expect(await deploys(current, file)).toBe(true);
+      await host().sh(`${trigger}; ${afterRestarts(2)}`, 'loop-app-1');
+      await waitUntil('the first failing scrape', async () => (await scrape('loop')) === 1);
+      const results: number[] = [];
+      const faults = new Set<string | undefined>();
+      for (let round = 0; round < 20; round++) {
+        // Docker is frozen for most of the time. The request makes the agent assess the containers as soon as it continues.
+        await host().sh('kill -STOP $(cat /run/docker.pid)');
+        const listing = get('/v1/agent/registrator');
+        try {
+          for (let count = 0; count < 5; count++) results.push(await scrape('loop'));
+        } finally {
+          await host().sh('sleep 2; kill -CONT $(cat /run/docker.pid)');
+        }
+        for (let count = 0; count < 5; count++) results.push(await scrape('loop'));
+        const { deployed = [] } = JSON.parse(await listing) as RegistratorView;
+        faults.add(deployed.find(({ project }) => project === 'loop')?.fault);
+      }
+      expect([results, [...faults]]).toEqual([Array(200).fill(1), ['restart-loop']]);
+    });
+  });
+});

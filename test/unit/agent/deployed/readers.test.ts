@@ -1,0 +1,175 @@
+// Asks every reader about the same container, and requires one answer.
+import { describe, expect, test } from 'vitest';
+import { type Definition, Readers } from './readers.ts';
+
+type Behavior = (readers: Readers) => void;
+
+const worker = { restart: 'always' };
+const published = { ports: [{ target: 80 }] };
+const server = { ...worker, ...published };
+const checked = { ...server, labels: { SERVICE_CHECK_EXEC: 'probe', SERVICE_CHECK_INTERVAL: '2s' } };
+const clusterPort = { SERVICE_CLUSTER_PORTS: '80' };
+
+const checkExitsWith =
+  (exitCode: number): Behavior =>
+  ({ host }) =>
+    void (host.engine.onExec = () => ({ exitCode, output: 'output' }));
+
+const after =
+  (seconds: number, behavior: Behavior): Behavior =>
+  (readers) =>
+    void readers.host.clock.after(seconds * 1000, () => behavior(readers));
+
+const exits =
+  (exitCode: number): Behavior =>
+  ({ host, id }) =>
+    host.engine.die(id, exitCode);
+
+/** Docker doubles its delay after each run of less than ten seconds. */
+function restarts(exitCode: number, runSeconds: number, count = Infinity, delaySeconds = 0.1): Behavior {
+  return after(runSeconds, (readers) => {
+    readers.host.engine.dieRestarting(readers.id, exitCode);
+    after(delaySeconds + 0.4, ({ host, id }) => {
+      host.engine.startAgain(id);
+      if (count > 1)
+        restarts(exitCode, runSeconds, count - 1, runSeconds < 10 ? Math.min(60, 2 * delaySeconds) : 0.1)(readers);
+    })(readers);
+  });
+}
+
+const outOfMemoryAfterThreadDump: Behavior = after(10, (readers) => {
+  readers.host.engine.kill(readers.id, 3);
+  after(30, ({ host, id }) => host.engine.oom(id))(readers);
+});
+
+const forAll = (answers: object, value: unknown): object =>
+  Object.fromEntries(Object.keys(answers).map((reader) => [reader, value]));
+
+test.each<[string, 'works' | 'fails', Definition, Behavior, states: string]>([
+  ['a server that passes its check', 'works', checked, checkExitsWith(0), 'running'],
+  ['a server that fails its check', 'fails', checked, checkExitsWith(2), 'unhealthy'],
+  ['a server that crashes every 20 s', 'fails', server, restarts(1, 20), 'restarting'],
+  ['a worker that crashes every 20 s', 'fails', worker, restarts(1, 20), 'restarting'],
+  ['a worker that crashes at each start', 'fails', worker, restarts(1, 1), 'restarting'],
+  ['a worker that prints its usage', 'fails', worker, restarts(0, 1), 'restarting'],
+  ['a worker that has recovered from its crashes', 'works', worker, restarts(1, 1, 6), 'running'],
+  ['a worker with batches of 4 s', 'works', worker, restarts(0, 4), 'restarting running'],
+  ['a registered worker with batches of 8 s', 'works', server, restarts(0, 8), 'restarting running'],
+  ['a server that runs out of memory after a thread dump', 'fails', published, outOfMemoryAfterThreadDump, 'exited'],
+  ['an ended server with its port in a label', 'fails', { labels: clusterPort }, after(40, exits(0)), 'exited'],
+  ['an ended server with its port in a variable', 'fails', { environment: clusterPort }, after(40, exits(0)), 'exited'],
+  ['a job that no service waits for', 'works', {}, after(2, exits(0)), 'completed'],
+])('%s %s for every reader', async (_, verdict, definition, behavior, expectedStates) => {
+  const readers = await Readers.create(definition);
+  behavior(readers);
+  await readers.host.clock.advance(130_000);
+  const seen = new Set<string>();
+  for (let sample = 0; sample < 25; sample++) {
+    await readers.host.clock.advance(3_000);
+    const { states, fails } = await readers.ask();
+    expect(states).toEqual(forAll(states, states.ps));
+    expect(fails).toEqual(forAll(fails, verdict === 'fails'));
+    seen.add(states.ps);
+  }
+  expect([...seen].sort().join(' ')).toBe(expectedStates);
+  expect((await readers.deploy()).word === 'ready', "the deployment's wait").toBe(verdict === 'works');
+});
+
+test.each<[string, boolean, Definition, Behavior]>([
+  ['a check in the state warning', false, checked, checkExitsWith(1)],
+  ['a crash after every 4 s', false, server, restarts(1, 4)],
+  ['batches of 4 s', true, worker, restarts(0, 4)],
+  ['batches of 4 s and a port', true, server, restarts(0, 4)],
+  ['three crashes at its start', true, server, restarts(1, 1, 3)],
+])('a deployment and its retry agree on a service with %s', async (_, succeeds, definition, behavior) => {
+  const readers = await Readers.create(definition);
+  behavior(readers);
+  expect((await readers.deploy()).word === 'ready').toBe(succeeds);
+  expect(await readers.deployAgain()).toMatchObject({ succeeds });
+});
+
+describe('a check in the state warning', () => {
+  test.each([
+    ['has never passed', 1, false, false],
+    ['has passed earlier', 0, false, true],
+    ['is older than the agent', 1, true, true],
+  ])('of a container that %s', async (_, firstExitCode, restartsAgent, succeeds) => {
+    const readers = await Readers.create(checked);
+    checkExitsWith(firstExitCode)(readers);
+    await readers.deploy();
+    checkExitsWith(1)(readers);
+    if (restartsAgent) await readers.restartAgent();
+    await readers.host.clock.advance(30_000);
+    expect(await readers.deployAgain()).toEqual({ succeeds, warning: expect.stringContaining('state "warning"') });
+    // `ps` is documented to exit with 1 for any service that is not passing.
+    expect((await readers.ask()).fails).toEqual({
+      ps: true,
+      doctor: false,
+      ui: false,
+      metric: false,
+      planner: !succeeds,
+    });
+  });
+});
+
+test('a container is healthy for every reader after a pause, although Docker says otherwise', async () => {
+  const readers = await Readers.create(worker, { healthcheck: { Test: ['CMD', 'true'] } });
+  const {
+    host: { engine, clock },
+    id,
+  } = readers;
+  for (const change of [() => engine.setHealth(id, 'healthy'), () => engine.pause(id), () => engine.unpause(id)]) {
+    change();
+    await clock.advance(1_000);
+  }
+  const { states, fails } = await readers.ask();
+  expect(engine.inspectNow(id).State?.Health?.Status).toBe('unhealthy');
+  expect([states, fails]).toEqual([forAll(states, 'healthy'), forAll(fails, false)]);
+});
+
+test('the wait sees an exit whose event has not arrived', async () => {
+  const readers = await Readers.create(published);
+  await readers.host.clock.advance(1_000);
+  readers.host.engine.silently(() => exits(3)(readers));
+  expect(await readers.deploy()).toEqual({ word: 'failed', reason: 'shop-app-1 is exited with code 3, 0 restarts' });
+});
+
+test.each<[string, Definition, Behavior, string | undefined]>([
+  ['a restart loop', server, restarts(1, 20), 'restart-loop'],
+  ['a crash', published, after(9, exits(1)), 'crashed'],
+  ['batches', server, restarts(0, 4), undefined],
+  ['a stop', server, after(9, ({ host, id }) => host.engine.stop(id)), undefined],
+])('the report has the fault of a container of docker run after %s', async (_, definition, behavior, fault) => {
+  const readers = await Readers.create(definition, { labels: {} });
+  behavior(readers);
+  await readers.host.clock.advance(130_000);
+  const { containers, deployed } = await readers.report();
+  expect([containers[0]!.verdict!.fault, deployed]).toEqual([fault, undefined]);
+});
+
+describe.each([1, 0, 143])('a worker that exits with %i at each start', (exitCode) => {
+  test.each([
+    [1, 0],
+    [1_500, 0],
+    [4_000, 300],
+    [8_000, 0],
+    [500, 4_000],
+  ])(
+    'fails in 200 scrapes if Docker takes %i ms for a request and %i ms for an event',
+    async (latencyMs, eventLatencyMs) => {
+      const readers = await Readers.create(worker);
+      const { engine, clock } = readers.host;
+      await readers.deploy();
+      Object.assign(engine, { latencyMs, eventLatencyMs });
+      restarts(exitCode, 0.3)(readers);
+      await clock.advance(15_000);
+      const scrapes = [];
+      while (scrapes.length < 200) {
+        await readers.report();
+        scrapes.push(Object.fromEntries(readers.gauges));
+        await clock.advance(700);
+      }
+      expect(scrapes.filter(({ failing, stopped }) => failing !== 1 || stopped !== 0)).toEqual([]);
+    },
+  );
+});
