@@ -1,6 +1,7 @@
 /** Lists the containers of a host that its agent has assessed as failing. */
 import { isBroken } from '../base/lib/index.ts';
 import type { HostReport } from '../base/model/index.ts';
+import type { HasSuccessor } from './findings/replacements.ts';
 
 interface FailingContainer {
   readonly name: string;
@@ -8,6 +9,16 @@ interface FailingContainer {
   readonly registeredAs: readonly string[];
 }
 
-export function failingContainers({ deployed = [] }: HostReport): readonly FailingContainer[] {
-  return deployed.filter(isBroken);
+export function failingContainers(
+  { containers, exits, deployed = [] }: HostReport,
+  hasSuccessor: HasSuccessor,
+): readonly FailingContainer[] {
+  // Only the record in `deployed` takes a release in progress into account.
+  const deployedIds = new Set(deployed.map(({ id }) => id));
+  const replacedIds = new Set(exits.filter(hasSuccessor).map(({ id }) => id));
+  const others = containers
+    .filter(({ id, verdict }) => verdict !== undefined && isBroken(verdict) && !deployedIds.has(id))
+    .filter(({ id, state }) => state === 'restarting' || !replacedIds.has(id))
+    .map(({ name, services }) => ({ name, registeredAs: services.map((service) => service.name) }));
+  return [...deployed.filter(isBroken), ...others];
 }

@@ -41,6 +41,7 @@ export {
   isAboutCalls,
   servicesWithFailedCalls,
 } from './availability.ts';
+export { successorsIn } from './findings/replacements.ts';
 export { failingContainers } from './failing-containers.ts';
 export { describeIncompleteReports } from './incomplete-reports.ts';
 export { readChangedReports } from './report-reader.ts';

@@ -4,6 +4,7 @@ import type { HealthCheck, Member, MemberStatus, NodeSummary, ReceivedHostReport
 import { summarizeOutput } from './check-text.ts';
 import { type FailingChecks, type FailingInstance, groupBy } from './failing-checks.ts';
 import { failingContainers } from './failing-containers.ts';
+import { type HasSuccessor, successorsIn } from './findings/replacements.ts';
 import { count, formatList } from './format.ts';
 import { bySeverity, type State } from './health-states.ts';
 import { type DisplayedHealth, healthOf, isNodeDown, sortChecks } from './instance-health.ts';
@@ -55,6 +56,7 @@ export function nodeRows(input: {
   const memberByName = new Map(members?.map((member) => [member.Name, member]));
   const failures = groupBy(failing.instances, ({ node }) => node);
   const reportOf = new Map(input.reports?.map((report) => [report.node, report]));
+  const hasSuccessor = successorsIn(input.reports ?? []);
   const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
     const member = memberByName.get(name);
     const nodeChecks = failing.ofNodes.get(name) ?? [];
@@ -73,7 +75,7 @@ export function nodeRows(input: {
       isInCatalog: node !== undefined,
       status: hasLeft ? leftStatus : isRevoked ? revokedStatus : isDown ? downStatus : liveStatus(nodeChecks, role),
       serviceHealth:
-        containerHealthOf(reportOf.get(name), failures.get(name) ?? []) ??
+        containerHealthOf(reportOf.get(name), failures.get(name) ?? [], hasSuccessor) ??
         serviceHealthOf(node?.Instances ?? 0, failures.get(name) ?? [], isDown || hasLeft || isRevoked),
       serviceNames: node === undefined ? '' : formatList(node.Services, node.ServiceCount),
     };
@@ -126,21 +128,27 @@ function liveStatus(checks: readonly HealthCheck[], role: NodeRow['role']): Disp
   return { ...health, label: `node check ${health.label}`, line: `${worst.Name}: ${summarizeOutput(worst)}` };
 }
 
-/** The catalog lacks workers and crashed containers. Returns undefined if no container is known to fail. */
+/**
+ * The catalog lacks workers and crashed containers. Returns undefined if it shows every failing container, because it
+ * also has the output of their checks.
+ */
 function containerHealthOf(
   report: ReceivedHostReport | undefined,
   failures: readonly FailingInstance[],
+  hasSuccessor: HasSuccessor,
 ): DisplayedHealth | undefined {
-  const containers = report?.status === 'alive' ? failingContainers(report) : [];
-  if (containers.length === 0) return undefined;
+  const containers = report?.status === 'alive' ? failingContainers(report, hasSuccessor) : [];
+  const critical = failures.filter(({ state }) => state === 'critical').map(({ service }) => service);
+  const areInCatalog = containers.every(({ registeredAs }) => registeredAs.some((name) => critical.includes(name)));
+  if (areInCatalog && containers.length <= critical.length) return undefined;
   // These have no container, or their agent assesses only deployed ones.
   const counted = new Set(containers.flatMap(({ registeredAs }) => registeredAs));
-  const others = failures.filter(({ state, service }) => state === 'critical' && !counted.has(service));
+  const others = critical.filter((service) => !counted.has(service));
   const ofOthers = others.length === 0 ? '' : ` and ${count(others.length, 'instance')}`;
   return {
     state: 'critical',
     label: `${count(containers.length, 'container')}${ofOthers} failing`,
-    line: formatList([...containers.map(({ name }) => name), ...others.map(({ service }) => service)]),
+    line: formatList([...containers.map(({ name }) => name), ...others]),
   };
 }
 

@@ -164,8 +164,15 @@ export function namePage(
 }
 
 /** Explains the containers that have no row, because they have exited or are ignored. */
-function withoutRow(name: string, report: ReceivedHostReport, { rows }: HostView, nowMs: number): readonly Finding[] {
+function withoutRow(
+  name: string,
+  report: ReceivedHostReport,
+  { rows, deployed }: HostView,
+  nowMs: number,
+): readonly Finding[] {
   const shown = new Set(rows.map(({ container }) => container?.name));
+  // A worker has its own paragraph, and needs no port.
+  if (report.status === 'alive') for (const worker of deployed) shown.add(worker.name);
   const failed = exitFindings(report, nowMs);
   const others = absenceFindings(name, [report], failed, nowMs).filter(({ container }) => !shown.has(container));
   // The command that prints this page would be no help.

@@ -10,6 +10,7 @@ import {
   shellQuote,
   sortChecks,
   type State,
+  successorsIn,
 } from '../../views/index.ts';
 import { type Host, ownReport } from '../host-view/index.ts';
 
@@ -76,10 +77,13 @@ function rowFailure({ container, service, own, skipped, health, checks }: HostRo
 /** Returns the failures by container name. The findings add the cause, and the containers that have been removed. */
 function containerFailures(host: Host, nowMs: number): Map<string, Failure> {
   const report = ownReport(host);
+  const hasSuccessor = successorsIn([report]);
+  // A replacement ends a single failure, but not a series of crashes.
+  const exits = report.exits.filter((exit) => exit.crashes !== undefined || !hasSuccessor(exit));
   const failures = new Map<string, Failure>();
-  for (const { name } of failingContainers(report))
+  for (const { name } of failingContainers(report, hasSuccessor))
     failures.set(name, { cause: `The container ${name} is failing.`, remedy: detailsRemedy(name) });
-  for (const { container, severity, cause, remedy, command = '' } of exitFindings(report, nowMs))
+  for (const { container, severity, cause, remedy, command = '' } of exitFindings({ ...report, exits }, nowMs))
     if (severity === 'critical') failures.set(container, { cause, remedy: `${remedy} ${command}`.trimEnd() });
   return failures;
 }

@@ -7,6 +7,7 @@ import { containerFindings } from './container-findings.ts';
 import { criticalFirst, type Finding } from './finding.ts';
 import { healthcheckFinding, type Instance, instanceFinding } from './instance-findings.ts';
 import { mixedImageFindings } from './mixed-image-findings.ts';
+import { successorsIn } from './replacements.ts';
 import { separateVolumeFindings } from './separate-volume-findings.ts';
 import { sharedNameFindings } from './shared-name-findings.ts';
 
@@ -29,12 +30,11 @@ export function findingsOf(
   const isCovered = ({ services, isDeployed }: Finding): boolean =>
     services.length > 0 && services.every((it) => (isDeployed ? working : available).has(it));
 
-  const newestStarts = newestStartByService(reports);
-  /** Returns whether each service of a failed container has got a new container since, perhaps on another host. */
+  const hasSuccessor = successorsIn(reports);
   const isReplaced = (finding: Finding): boolean => {
     const exit = reportOf.get(finding.node)?.exits.findLast(({ container }) => container === finding.container);
-    if (exit === undefined || exit.hasRestarted || finding.isDeployed || repeatedCodes.has(finding.code)) return false;
-    return isCovered(finding) && exit.services.every((name) => (newestStarts.get(name) ?? 0) > exit.at);
+    if (exit === undefined || finding.isDeployed || repeatedCodes.has(finding.code)) return false;
+    return isCovered(finding) && hasSuccessor(exit);
   };
   const ofContainers = reports.flatMap((report) => containerFindings(report, nowMs)).filter((it) => !isReplaced(it));
 
@@ -84,11 +84,3 @@ const runningCodes: ReadonlySet<Finding['code']> = new Set([
 ]);
 /** The findings that a newer container of the service does not end, because it is likely to crash too. */
 const repeatedCodes: ReadonlySet<Finding['code']> = new Set(['restart_loop', 'container_crashes_repeatedly']);
-
-function newestStartByService(reports: readonly ReceivedHostReport[]): ReadonlyMap<string, number> {
-  const starts = new Map<string, number>();
-  for (const { startedAt, services } of reports.flatMap(({ containers }) => containers)) {
-    for (const { name } of services) starts.set(name, Math.max(starts.get(name) ?? 0, Date.parse(startedAt) || 0));
-  }
-  return starts;
-}

@@ -87,3 +87,35 @@ test('a service that was not deployed has images, and hosts if all its instances
   expect(rowWith(3)).not.toHaveProperty('deployed');
   expect(rowWith(4)).toMatchObject({ placement: 'count' });
 });
+
+test('the list of nodes counts each failing container once, unless it is being released or was replaced', () => {
+  const container = (name: string, fault?: string, services: string[] = []) => ({
+    id: name,
+    name,
+    startedAt: new Date(2_000).toISOString(),
+    services: services.map((service) => ({ name: service })),
+    verdict: { fault },
+  });
+  const h1 = {
+    ...report('h1', { 'shop-worker': { fault: 'unhealthy' }, 'shop-web': { isReleasing: true } }),
+    containers: [
+      container('shop-worker', 'unhealthy'),
+      container('shop-web', 'check-failing'),
+      container('api', 'check-failing', ['api-80', 'api-443']),
+      container('mailer', 'restart-loop'),
+      container('old-task', 'crashed'),
+    ],
+    exits: [{ id: 'old-task', services: ['store'], at: 1_000 }],
+  };
+  const h2 = { ...report('h2', {}), containers: [container('new-task', undefined, ['store'])] };
+  const checks = ['api-80', 'api-443', 'external'].map((name) => {
+    return { Node: 'h1', CheckID: name, ServiceID: name, ServiceName: name, Status: 'critical', Output: 'refused' };
+  });
+  const nodes = [{ Node: 'h1', Instances: 3, Services: [] }] as never;
+  const failing = failingChecks(checks as never);
+  const [row] = nodeRows({ nodes, members: undefined, failing, leader: '', reports: [h1, h2] as never });
+  expect(row!.serviceHealth).toMatchObject({
+    label: '3 containers and 1 instance failing',
+    line: 'shop-worker-1, api, mailer and 1 more',
+  });
+});

@@ -22,7 +22,8 @@ export function selectFromReport(report: HostReport, request: HostReportsRequest
   return { ...about, containers, exits, changes: [] };
 }
 
-const isInOverview = ({ services }: ReportedContainer): boolean => services.length > 0;
+const isInOverview = ({ services, verdict }: ReportedContainer): boolean =>
+  services.length > 0 || verdict?.fault !== undefined;
 
 function withoutDetails(container: ReportedContainer): ReportedContainer {
   const services = container.services.map((service) => ({ ...service, tags: [] }));
