@@ -31,7 +31,8 @@ export function matchesOwner(node: NodeIdentity, owner: Owner): boolean {
 /** Returns undefined if the record is missing or damaged. */
 export function readOwner(directory: string): Owner | undefined {
   try {
-    const { id, nodeName, isServer } = fieldsOf(JSON.parse(readFileSync(join(directory, ownerFileName), 'utf8')));
+    const text = readFileSync(join(directory, ownerFileName), 'utf8');
+    const { id, nodeName, isServer } = fieldsOf(JSON.parse(text)) ?? {};
     const isValid = typeof id === 'string' && typeof nodeName === 'string' && typeof isServer === 'boolean';
     return isValid ? { id, nodeName, isServer } : undefined;
   } catch {
