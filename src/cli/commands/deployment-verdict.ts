@@ -2,6 +2,7 @@ import type { Condition, Tolerance } from '../../deployment/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { CliError, command } from '../command.ts';
 import { fetchHost, printable, toVerdictRows } from '../host-view/index.ts';
+import { writeJson } from '../json-output.ts';
 import { awaitReadiness } from '../shared/containers/readiness.ts';
 
 const conditions: readonly Condition[] = ['registered', 'running', 'running-or-completed', 'completed'];
@@ -26,9 +27,9 @@ export const deploymentVerdict = command({
       help: `What unchanged containers may have: ${tolerances.join(' or ')}.`,
     },
   },
-  async run({ values, args, client, out }) {
+  async run({ io, values, args, client, out }) {
     if (values.await === undefined && args.length === 0) {
-      out(JSON.stringify(toVerdictRows(await fetchHost(client()))));
+      writeJson(io, toVerdictRows(await fetchHost(client())));
       return 0;
     }
     if (args.length === 0) throw new CliError('-await needs a container', { usage: true });

@@ -1,5 +1,10 @@
 /** Warns about the check labels that cannot take a failed service out of DNS. */
-import { describeIneffectiveCommands, describeUnregisteredChecks, isTrue } from '../../host/registrator/index.ts';
+import {
+  describeIneffectiveCommands,
+  describeUnregisteredChecks,
+  isTrue,
+  requestsIgnoring,
+} from '../../host/registrator/index.ts';
 import { derivedPortsOf, derivesPorts } from '../derivation/port-labels.ts';
 import { declaredPortsOf } from '../derivation/declared-ports.ts';
 import { allVariablesAt, type Placement, settingsOf, type Site, type Situation, variablesAt } from '../placement.ts';
@@ -24,8 +29,7 @@ function portAdviceFor(site: Site): string {
 }
 
 function isIgnored(site: Site): boolean {
-  const ignore = variablesAt(site).findLast(({ key, scope }) => key === 'ignore' && scope.kind === 'all');
-  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
+  return requestsIgnoring(variablesAt(site).findLast(({ key, scope }) => key === 'ignore' && scope.kind === 'all'));
 }
 
 /** Returns true if the answer depends on the agent's settings, or on an image that has not been inspected. */

@@ -1,7 +1,8 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { posix } from 'node:path';
-import { type ContainerVerdict, type EngineMount, isDataMount, isDrainReason } from '../../base/lib/index.ts';
+import { type ContainerVerdict, drainReason, type EngineMount, isDataMount } from '../../base/lib/index.ts';
 import { areFilesOfDeployment, portOriginOf, withRestoredHealth } from '../../host/registrator/index.ts';
+import { maintenanceOf } from '../../views/index.ts';
 import { type ContentsByPath, readContents } from './contents.ts';
 import { pathWithin, withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
@@ -256,8 +257,8 @@ function containerOf(
   const name = inspected.name.replace(/^\//, '');
   const rows = allRows.filter(({ container, address }) => container === name && address !== null);
   const checks = rows.flatMap((row) => row.checks);
-  const maintenance = checks.filter(({ id }) => id.startsWith('_service_maintenance:'));
-  const drains = maintenance.filter(({ notes }) => notes === undefined || isDrainReason(notes));
+  // A maintenance check without notes is from version 0.3.0, and counts as a drain.
+  const modes = checks.map(({ id, notes = drainReason(0) }) => maintenanceOf({ CheckID: id, Notes: notes })?.kind);
   const isRunning = state.Status === 'running';
   const verdict = allRows.find(({ container }) => container === name)?.verdict;
   const health = verdict?.health ?? restoredHealthOf(state);
@@ -298,8 +299,8 @@ function containerOf(
       .filter((row) => row.privateTo !== undefined && row.checks.every(({ status }) => status === 'passing'))
       .map(({ port, service, address }) => ({ port: parseInt(port, 10), service: service!, address: address! })),
     mayBeWorker: inspected.worker === 'true',
-    isDrained: drains.length > 0,
-    isInMaintenance: maintenance.length > drains.length,
+    isDrained: modes.includes('drain'),
+    isInMaintenance: modes.includes('service'),
     isServing: isRunning && (health ?? 'healthy') === 'healthy' && checks.every(({ status }) => status !== 'critical'),
     hasWarning: checks.some(({ status }) => status === 'warning'),
     verdict,
@@ -308,7 +309,7 @@ function containerOf(
     isOutdated:
       hasChangedFile ||
       actions.includes('Recreate') ||
-      (isRunning && actions.length === 0 && inspected.restartCount === 0),
+      (isRunning && actions.length === 0 && inspected.restartCount === 0 && !verdict?.isBatchWorker),
     hasChangedFile,
     isSurplus: actions.includes('Removing'),
   };

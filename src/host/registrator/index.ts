@@ -20,7 +20,6 @@ export {
   isCompletedBatch,
   isFailedStart,
   mayBeJob,
-  type RunFacts,
   signalOfExit,
   stableRunMs,
   wasTerminated,
@@ -49,4 +48,4 @@ export { createRegistrator } from './reconcile/reconciler.ts';
 export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';
 export { settingsOf, validateRegistratorOptions } from './option-validation.ts';
-export { isExcluded } from './mapping/container-filter.ts';
+export { isExcluded, requestsIgnoring } from './mapping/container-filter.ts';

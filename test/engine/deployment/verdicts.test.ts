@@ -126,7 +126,9 @@ describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeou
     const file = write(project, service);
     const container = `${project}-app-1`;
     const isDeployed = await deploys(release, file);
-    if ((await cluster.containersOf(project)).length === 0) return { deploys: isDeployed };
+    const exists = (await cluster.containersOf(project)).length > 0;
+    expect(exists, 'only a failed container without data is removed').toBe(isDeployed || 'volumes' in service);
+    if (!exists) return { deploys: isDeployed };
     await host().sh(prepare, container);
     const [row] = JSON.parse(await app(release, `ps -f ${file} --format json`)) as ApplicationRow[];
     const ps = 'docker exec -e "CONSUL_HTTP_TOKEN=$1" portolan portolan ps "$2" >/dev/null && echo 0 || echo $?';

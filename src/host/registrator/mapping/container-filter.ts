@@ -4,7 +4,7 @@
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
-import { type EffectiveVariables, generalVariablesOf, isTrue, type Variables } from '../labels/parse.ts';
+import { type EffectiveVariables, generalVariablesOf, isTrue, type Variable, type Variables } from '../labels/parse.ts';
 import { matchesTerm } from '../labels/selector.ts';
 import type { Settings } from '../option-validation.ts';
 import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
@@ -57,8 +57,12 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
  * `portolan.ignore` is parsed as a boolean.
  */
 export function isIgnored(applied: EffectiveVariables): boolean {
-  const ignore = applied.nonEmpty('ignore');
-  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
+  return requestsIgnoring(applied.nonEmpty('ignore'));
+}
+
+/** @param ignore The variable with the key `ignore` that applies. */
+export function requestsIgnoring(ignore: Variable | undefined): boolean {
+  return ignore !== undefined && ignore.value !== '' && (!ignore.dotted || isTrue(ignore.value));
 }
 
 /** Returns whether a container's own settings keep it from being a service. */
