@@ -5,9 +5,9 @@ import { withBridgeAdvice } from '../../../../src/host/checks/bridge-advice.ts';
 import type { CheckRunner } from '../../../../src/host/checks/runner.ts';
 import { adviceOf } from '../../../../src/views/index.ts';
 
-async function adviceFor(target: Partial<CheckDefinition>, output: string): Promise<string | undefined> {
+async function adviceFor(target: CheckDefinition, output: string): Promise<string | undefined> {
   const failing: CheckRunner = { run: (report) => Promise.resolve(report({ status: 'critical', output })) };
-  const runner = withBridgeAdvice(failing, target as CheckDefinition, { hostAddresses: () => ['192.0.2.1'] });
+  const runner = withBridgeAdvice(failing, target, { hostAddresses: () => ['192.0.2.1'] });
   let Output = '';
   await runner.run((result) => (Output = result.output), new AbortController().signal);
   const advice = adviceOf({ Type: Object.keys(target)[0]!, Output });
