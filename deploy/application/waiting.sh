@@ -59,7 +59,7 @@ read_verdict() {
   agent "$host" deploy deployment-verdict "-await=$1" "-stable=$2s" "-timeout=${verdict_wait_s}s" \
     ${restarts_max:+"-max-restarts=$restarts_max"} ${tolerance:+"-tolerate=$tolerance"} "${@:3}" 2>"$scratch/verdict-errors" && return 0
   on "$host" version >/dev/null || return 1
-  echo "waiting the agent gives no verdict: $(cat "$scratch/verdict-errors")"
+  echo "unknown the agent gives no verdict: $(cat "$scratch/verdict-errors")"
 }
 
 # Usage: await_verdict CONDITION STABLE_SECONDS CONTAINER...
@@ -72,15 +72,16 @@ await_verdict() {
     case ${verdict%% *} in
       ready) return 0 ;;
       failed) echo "${verdict#* }" && return 1 ;;
-      # A migration may take any time.
-      working) deadline=$((SECONDS + timeout_s + 1)) ;;
+      # Docker alone can tell when a migration has ended.
+      unknown) [ "$1" != completed ] || { await_without_verdict "$@" && return 0 || return 1; } ;;
       # Docker ends a start by the healthcheck's own times, but a container that keeps crashing starts again and again.
       starting) extend_default_deadline "$2" ;;
       starting-again) [ $((changed_s - start_s)) -ge "$timeout_s" ] || extend_default_deadline "$2" ;;
       # The agent needs some time to see that a restart loop has ended.
       recovering) grace_s=$after_start_s ;;
     esac
-    [ "$SECONDS" -lt $((deadline + grace_s)) ] || break
+    # A migration may take any time.
+    [[ $verdict == working* || $SECONDS -lt $((deadline + grace_s)) ]] || break
     if [ -z "$has_notice" ] && [ $((SECONDS - start_s)) -ge "$wait_notice_s" ]; then
       say "$host: still waiting: ${verdict#* }"
       has_notice=1

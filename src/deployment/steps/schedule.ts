@@ -62,7 +62,17 @@ export function schedule(
       else (isOnlyVerified ? deferred : actions).push(action);
     }
   }
-  return [...actions, ...deferred, ...inRemovalOrder([...pending]).map(removal), ...confirmations];
+  // A container in doubt may be left from a failed move or rename, so its predecessors stay until it is confirmed.
+  const mayBePredecessor = ({ site: { service } }: Action): boolean =>
+    confirmations.some(({ site }) => site.service.name === service.name || service.replicas === 0);
+  const removals = inRemovalOrder([...pending]).map(removal);
+  return [
+    ...actions,
+    ...deferred,
+    ...removals.filter((each) => !mayBePredecessor(each)),
+    ...confirmations,
+    ...removals.filter(mayBePredecessor),
+  ];
 }
 
 function isAwaitedHealthy({ name }: Service, placements: readonly Placement[]): boolean {

@@ -8,7 +8,7 @@ export type Condition = 'registered' | 'running' | 'running-or-completed' | 'com
 
 /**
  * What a wait accepts from unchanged containers. `warnings` accepts a check in the state `warning`, unless the container
- * has never passed. `faults` accepts any container that takes calls, such as one between the crashes of a restart loop.
+ * has never passed. `faults` also accepts a container with a fault while it takes calls, as between its crashes.
  */
 export type Tolerance = 'warnings' | 'faults';
 

@@ -43,8 +43,8 @@ test("a long wait prints its reason once, and a failure prints the healthcheck's
 
 const withVerdicts = `unset SECONDS; SECONDS=0 host=a report=$'### services a\\n[{"verdict":{}}]\\n### services b\\n[]'
   sleep() { SECONDS=$((SECONDS + 10)); }`;
-const until = (seconds: number, word: string, then = 'echo ready'): string =>
-  `if ((SECONDS < ${seconds})); then echo ${word} web; else ${then}; fi`;
+const until = (seconds: number, word: string): string =>
+  `if ((SECONDS < ${seconds})); then echo ${word} web; else echo ready; fi`;
 
 test.each([
   ['echo failed web', '', 'failed at 0'],
@@ -54,7 +54,8 @@ test.each([
   [until(170, 'starting'), 'PORTOLAN_TIMEOUT=120', 'failed at 120'],
   [until(170, 'starting-again'), '', 'passed at 170'],
   ['echo starting-again $SECONDS restarts', '', 'failed at 140'],
-  [until(900, 'working', '((SECONDS > 950)) && echo ready'), 'PORTOLAN_TIMEOUT=120', 'passed at 960'],
+  [until(900, 'working'), 'PORTOLAN_TIMEOUT=120', 'passed at 900'],
+  ['((SECONDS > 50)) && echo ready', '', 'passed at 60'],
   ['echo a warning >&2; echo ready', '', 'passed at 0'],
   ['false', 'on() { false; }', 'failed at 0'],
 ])('the wait for an agent that runs "%s" after "%s" has %s', (response, setting, result) => {
@@ -77,4 +78,12 @@ test('a wait takes one round trip with verdicts, and two on a host without them'
     'b inspect',
     'b wait -timeout=2s -container=web',
   ]);
+});
+
+test.each(['false', 'echo unknown'])('a long migration completes although its agent runs "%s"', (response) => {
+  const output = runFunctions(`${withVerdicts}
+    on() { echo "/job is $( ((SECONDS < 400)) && echo running || echo exited with code 0), 0 restarts"; }
+    agent() { if ((SECONDS < 200)); then echo working; else ${response}; fi; }
+    await_condition completed 0 job && echo passed at $SECONDS`);
+  expect(output.at(-1)).toBe('passed at 400');
 });

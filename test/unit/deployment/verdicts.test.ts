@@ -31,6 +31,19 @@ describe.each([
     expect(steps.slice(-2)).toEqual(['tolerate warnings', 'await registered 0']);
   });
 
+  test.each([
+    ['move', 'db'],
+    ['rename', 'former'],
+  ])('is awaited before a repeated %s removes its predecessor', (_change, service) => {
+    const { actions } = plan({
+      services: { db: { ...on('a'), ...called } },
+      running: { a: [{ ...container, mounts: {} }], b: [{ ...web, name: `shop-${service}-1` }] },
+      removal: 'orphans',
+      sections: { ...sections, 'all-services': 'db' },
+    });
+    expect(actions).toEqual(['db a unchanged, wait until it is healthy', `${service} b remove`]);
+  });
+
   test('needs only to take calls again in the plan, and is judged in the verification', () => {
     const sample = alone({ ...container, check: 'critical' });
     expect([plan(sample).steps[0], verify(sample).steps[0]]).toEqual(['tolerate faults', 'tolerate warnings']);

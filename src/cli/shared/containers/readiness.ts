@@ -16,6 +16,7 @@ const assessmentMsMax = 120_000;
 
 /**
  * The words that deploy/application/waiting.sh reads. Of several containers, the one with the earliest word decides.
+ * - `unknown`: The agent has given no verdict.
  * - `starting` and `starting-again`: Its HEALTHCHECK has no result, in its first run or after a restart.
  * - `recovering`: It takes calls, but still has a fault.
  * - `working`: A job is in its first run.
@@ -23,6 +24,7 @@ const assessmentMsMax = 120_000;
  */
 export const readinessWords = [
   'failed',
+  'unknown',
   'starting',
   'starting-again',
   'waiting',
@@ -90,7 +92,7 @@ async function readinessOfAll(
       );
     }).catch((error: unknown) => {
       const isRemoved = error instanceof UnexpectedResponseError && error.status === 404;
-      return { word: isRemoved ? 'failed' : 'waiting', reason: messageOf(error) };
+      return { word: isRemoved ? 'failed' : 'unknown', reason: messageOf(error) };
     });
   const all = await Promise.all(names.map(assess));
   const word = readinessWords.find((candidate) => all.some((each) => each.word === candidate))!;
@@ -137,7 +139,7 @@ async function readinessByChecks(
 ): Promise<Readiness> {
   const { name, services, verdict } = container;
   if (services.length > 0 || condition === 'registered') {
-    const acceptsWarning = tolerance === 'faults' || (tolerance === 'warnings' && !verdict.hasNeverPassed);
+    const acceptsWarning = tolerance !== undefined && !verdict.hasNeverPassed;
     const registered = servicesOf(container, await listAgentServices(agent, signal));
     const obstacle = await registrationObstacle(agent, registered, signal, { acceptsWarning });
     if (obstacle !== undefined) return { word: 'waiting', reason: obstacle };

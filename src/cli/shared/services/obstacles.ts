@@ -3,7 +3,7 @@ import type { AgentClient } from '../../../api-client/index.ts';
 import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
-import { count, summarizeOutput } from '../../../views/index.ts';
+import { count, hasNoResult, summarizeOutput } from '../../../views/index.ts';
 import {
   containerOf,
   type ContainerServices,
@@ -68,6 +68,7 @@ function instanceObstacle({ Node, Service, Checks }: HealthEntry, acceptsWarning
     Checks.find(({ CheckID }) => isStateCheckId(CheckID, Service.ID)) ??
     Checks.find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'));
   if (check === undefined) return undefined;
-  const detail = check.Output === '' ? check.Notes || 'no result yet' : summarizeOutput(check);
+  const placeholder = hasNoResult(check.Status, check.Output) ? 'no result yet' : 'no output';
+  const detail = check.Output === '' ? check.Notes || placeholder : summarizeOutput(check);
   return `${Service.ID} on ${Node.Node}: the check "${check.Name}" is ${check.Status}: ${detail}`;
 }
