@@ -3,7 +3,7 @@
  * Its home directory has a space in its name, and each login prints a warning.
  */
 import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
-import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
@@ -66,8 +66,11 @@ export class Workstation {
       ...Object.entries(hostNames).map(([name, address]) => `Host ${name}\nHostName ${address}`),
     ];
     writeFileSync(join(home, 'ssh_config'), settings.join('\n'));
+    // ssh passes this path to the command for a jump host without quotes, so it must have no space.
+    const configuration = `${directory}.ssh_config`;
+    symlinkSync(join(home, 'ssh_config'), configuration);
     // The wrapper is needed because ssh ignores $HOME when it looks for its configuration.
-    const ssh = `#!/bin/sh\nexec /usr/bin/ssh -F '${home}/ssh_config' "$@"\n`;
+    const ssh = `#!/bin/sh\nexec /usr/bin/ssh -F ${configuration} "$@"\n`;
     writeFileSync(join(this.#account.bin, 'ssh'), ssh, { mode: 0o755 });
     this.#env = {
       ...this.#account.env,
