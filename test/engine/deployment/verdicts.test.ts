@@ -107,11 +107,13 @@ describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeou
     return cluster.write({ name, services: Object.fromEntries(services), volumes: { data: {} } });
   }
 
-  async function deploys(release: Release, file: string): Promise<boolean> {
+  async function deploy(release: Release, file: string): Promise<{ isDeployed: boolean; isUndone: boolean }> {
     const output = await app(release, `deploy -f ${file} 2>&1 || echo failed`);
     if (output.endsWith('failed')) expect(output).toContain('the deployment stopped at');
-    return !output.endsWith('failed');
+    return { isDeployed: !output.endsWith('failed'), isUndone: output.includes('undoing the change') };
   }
+
+  const deploys = async (release: Release, file: string): Promise<boolean> => (await deploy(release, file)).isDeployed;
 
   async function scrape(project: string): Promise<number> {
     const line = new RegExp(`^consul_agent_deployed_failing\\{.*project="${project}".*\\} (\\d+)`, 'm');
@@ -125,9 +127,9 @@ describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeou
   ): Promise<Partial<Answers>> {
     const file = write(project, service);
     const container = `${project}-app-1`;
-    const isDeployed = await deploys(release, file);
+    const { isDeployed, isUndone } = await deploy(release, file);
     const exists = (await cluster.containersOf(project)).length > 0;
-    expect(exists, 'only a failed container without data is removed').toBe(isDeployed || 'volumes' in service);
+    expect(exists, 'the container exists unless the command has undone the change').toBe(!isUndone);
     if (!exists) return { deploys: isDeployed };
     await host().sh(prepare, container);
     const [row] = JSON.parse(await app(release, `ps -f ${file} --format json`)) as ApplicationRow[];
