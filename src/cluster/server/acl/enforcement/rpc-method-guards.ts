@@ -521,7 +521,7 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
       const { Unchanged: allUnchanged = [] } = reply;
       const Unchanged = allUnchanged.filter(({ Node }) => authorizer.may('agent:read', Node));
       const isFiltered = Reports.length < reply.Reports.length || Unchanged.length < allUnchanged.length;
-      return flagIf(isFiltered, { ...reply, Reports, Unchanged });
+      return flagIf(isFiltered, { ...reply, Reports, ...(reply.Unchanged && { Unchanged }) });
     },
   },
   'Internal.Copies': {
