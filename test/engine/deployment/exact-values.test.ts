@@ -50,6 +50,7 @@ const prelude = `set -euo pipefail
   say() { :; }
   die() { echo "$*" >&2; exit 1; }
   through_api() { docker "\${@:2}"; }
+  source "$repository/deploy/logins.sh"
   source "$repository/deploy/application.sh"
   parse_arguments "$@"
   resolve_input "\${operands[@]}"

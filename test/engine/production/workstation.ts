@@ -17,7 +17,7 @@ const login = { name: 'operator', id: 22_022 };
 const dockerPath = (dockerEnv as NodeJS.ProcessEnv)['PATH'];
 /** A host's login prints this variable of the workstation, as Bash warns of a forwarded locale that the host lacks. */
 const warningVariable = 'TEST_LOGIN_WARNING';
-export const loginWarning = 'bash: warning: setlocale: LC_ALL: cannot change locale (en_US.UTF-8)';
+const loginWarning = 'bash: warning: setlocale: LC_ALL: cannot change locale (en_US.UTF-8)';
 /** The command prefix for the script of a release, which may need a silent login and a recent Bash. */
 export const asReleased = `${warningVariable}= /bin/bash`;
 
