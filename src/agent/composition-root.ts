@@ -42,7 +42,8 @@ import { SignalHandler, installSignalHandlers, signalPolicyOf } from './signals.
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
 import { type ImageLayout, readImageLayout } from './startup/data-directory/image-layout.ts';
-import { acquireDataDirectory, selectDataDirectory } from './startup/data-directory/selection.ts';
+import { acquireDataDirectory } from './assembly/data-directory.ts';
+import { selectDataDirectory } from './startup/data-directory/selection.ts';
 import { findEcsTaskNode } from './startup/ecs-task-node.ts';
 import { startupErrorHint } from './startup/error-hints.ts';
 import { warnOfExposedApi } from './startup/exposed-api-warning.ts';

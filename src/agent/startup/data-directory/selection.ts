@@ -1,30 +1,21 @@
 /**
- * Selects and locks the data directory. In the image, a mount at /consul/data replaces the default directory unless that
+ * Selects the data directory. In the image, a mount at /consul/data replaces the default directory unless that
  * would hide this node's state or change another node's. Each mounted directory that stays unused is a problem.
  */
-import { randomUUID } from 'node:crypto';
 import { accessSync, constants, existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { Config } from '../../../base/config/index.ts';
 import type { ProblemReport } from '../../../base/interfaces/index.ts';
-import { messageOf } from '../../../base/lib/index.ts';
-import { type DataDirectoryLock, lockDataDirectory } from '../../../platform/fs/data-directory-lock.ts';
 import { hasConsulServerData, hasNodeData, hasState, rejectConsulServerData } from './contents.ts';
 import type { ImageLayout } from './image-layout.ts';
 import { isWithin, mountOf } from './mounts.ts';
-import { identityOf, matchesOwner, readOwner, writeOwner } from './owner.ts';
+import { identityOf, matchesOwner, readOwner } from './owner.ts';
 import { inMemoryProblem, type Reason, reasons, unusedProblem } from './reasons.ts';
 
 interface Selection {
   readonly path: string | null;
   /** Why the mounted compatible directory has not replaced the default one. */
   readonly reason?: Reason;
-}
-
-export interface DataDirectory {
-  readonly path: string | null;
-  readonly lock: DataDirectoryLock | undefined;
-  readonly problems: readonly ProblemReport[];
 }
 
 /**
@@ -39,43 +30,6 @@ export function selectDataDirectory(config: Config, image: ImageLayout | undefin
   }
   if (selection.path !== null) rejectConsulServerData(selection.path);
   return selection;
-}
-
-/** @throws Error if the agent has no directory that it can use. */
-export async function acquireDataDirectory(config: Config, image: ImageLayout | undefined): Promise<DataDirectory> {
-  const { path, reason } = selectDataDirectory(config, image);
-  if (image === undefined || path === config.dataDir) return acquireConfigured(config, image, reason);
-  const claim = await claimMount(config, image);
-  if ('cause' in claim) return acquireConfigured(config, image, claim);
-  return { path, lock: claim, problems: problemsOf(config, image, image.compatibleDirectory) };
-}
-
-async function acquireConfigured(config: Config, image?: ImageLayout, reason?: Reason): Promise<DataDirectory> {
-  const path = config.dataDir;
-  if (path === null) return { path, lock: undefined, problems: [] };
-  const lock = await lockDataDirectory(path);
-  if (image === undefined) return { path, lock, problems: [] };
-  if (resolve(path) === image.compatibleDirectory) recordOwner(config, image);
-  return { path, lock, problems: problemsOf(config, image, resolve(path), reason) };
-}
-
-async function claimMount(config: Config, image: ImageLayout): Promise<DataDirectoryLock | Reason> {
-  let lock: DataDirectoryLock;
-  try {
-    lock = await lockDataDirectory(image.compatibleDirectory);
-  } catch (error) {
-    return reasons.notLocked(messageOf(error));
-  }
-  if (recordOwner(config, image)) return lock;
-  lock.release();
-  return reasons.notWritable();
-}
-
-/** Returns whether the mount has the record. The copy is optional, because the user may lack access to its directory. */
-function recordOwner(config: Config, { compatibleDirectory, defaultDirectory }: ImageLayout): boolean {
-  const owner = { id: readOwner(compatibleDirectory)?.id ?? randomUUID(), ...identityOf(config) };
-  writeOwner(defaultDirectory, owner);
-  return writeOwner(compatibleDirectory, owner);
 }
 
 function reasonToKeepDefault({ mountinfo, defaultDirectory }: ImageLayout): Reason | undefined {
@@ -107,7 +61,12 @@ function isWritable(directory: string): boolean {
   }
 }
 
-function problemsOf(config: Config, image: ImageLayout, used: string, reason?: Reason): readonly ProblemReport[] {
+export function problemsOf(
+  config: Config,
+  image: ImageLayout,
+  used: string,
+  reason?: Reason,
+): readonly ProblemReport[] {
   const { compatibleDirectory, defaultDirectory, configuredDirectories, mountinfo } = image;
   const usedMount = mountOf(mountinfo, used);
   return [...new Set([compatibleDirectory, ...configuredDirectories])].flatMap((directory) => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { ImageLayout } from '../../../../src/agent/startup/data-directory/image-layout.ts';
-import { acquireDataDirectory, type DataDirectory } from '../../../../src/agent/startup/data-directory/selection.ts';
+import { acquireDataDirectory, type DataDirectory } from '../../../../src/agent/assembly/data-directory.ts';
 import type { AgentFlags } from '../../../../src/base/config/index.ts';
 import { readConfig } from '../../../../src/platform/fs/config-loader.ts';
 

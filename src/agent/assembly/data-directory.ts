@@ -1,0 +1,54 @@
+/** Locks the selected data directory, or the default one if a mounted directory cannot be claimed. */
+import { randomUUID } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { Config } from '../../base/config/index.ts';
+import type { ProblemReport } from '../../base/interfaces/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
+import { type DataDirectoryLock, lockDataDirectory } from '../../platform/fs/data-directory-lock.ts';
+import type { ImageLayout } from '../startup/data-directory/image-layout.ts';
+import { identityOf, readOwner, writeOwner } from '../startup/data-directory/owner.ts';
+import { type Reason, reasons } from '../startup/data-directory/reasons.ts';
+import { problemsOf, selectDataDirectory } from '../startup/data-directory/selection.ts';
+
+export interface DataDirectory {
+  readonly path: string | null;
+  readonly lock: DataDirectoryLock | undefined;
+  readonly problems: readonly ProblemReport[];
+}
+
+/** @throws Error if the agent has no directory that it can use. */
+export async function acquireDataDirectory(config: Config, image: ImageLayout | undefined): Promise<DataDirectory> {
+  const { path, reason } = selectDataDirectory(config, image);
+  if (image === undefined || path === config.dataDir) return acquireConfigured(config, image, reason);
+  const claim = await claimMount(config, image);
+  if ('cause' in claim) return acquireConfigured(config, image, claim);
+  return { path, lock: claim, problems: problemsOf(config, image, image.compatibleDirectory) };
+}
+
+async function acquireConfigured(config: Config, image?: ImageLayout, reason?: Reason): Promise<DataDirectory> {
+  const path = config.dataDir;
+  if (path === null) return { path, lock: undefined, problems: [] };
+  const lock = await lockDataDirectory(path);
+  if (image === undefined) return { path, lock, problems: [] };
+  if (resolve(path) === image.compatibleDirectory) recordOwner(config, image);
+  return { path, lock, problems: problemsOf(config, image, resolve(path), reason) };
+}
+
+async function claimMount(config: Config, image: ImageLayout): Promise<DataDirectoryLock | Reason> {
+  let lock: DataDirectoryLock;
+  try {
+    lock = await lockDataDirectory(image.compatibleDirectory);
+  } catch (error) {
+    return reasons.notLocked(messageOf(error));
+  }
+  if (recordOwner(config, image)) return lock;
+  lock.release();
+  return reasons.notWritable();
+}
+
+/** Returns whether the mount has the record. The copy is optional, because the user may lack access to its directory. */
+function recordOwner(config: Config, { compatibleDirectory, defaultDirectory }: ImageLayout): boolean {
+  const owner = { id: readOwner(compatibleDirectory)?.id ?? randomUUID(), ...identityOf(config) };
+  writeOwner(defaultDirectory, owner);
+  return writeOwner(compatibleDirectory, owner);
+}
