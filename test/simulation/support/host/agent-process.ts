@@ -138,7 +138,7 @@ export class AgentProcess {
       telemetry: { system: { resetGauge: nothing } },
       addresses: {
         nodeAddress: machine.address,
-        facts: { container: { inContainer: false } },
+        facts: { container: { inContainer: false }, ecsTask: { state: 'absent' }, ecsFile: { state: 'absent' } },
         hostAddress: new HostAddressWatch({ first: detect(), decide: async () => detect(), clock, logger }),
       },
     } as unknown as AgentContext;
