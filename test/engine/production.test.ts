@@ -289,12 +289,12 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       join(cwd, 'prometheus.yml'),
       `global: { scrape_interval: 2s }\n${/```yaml\n([^]*?)```/.exec(page)![1]}`,
     );
-    await type(`cp deploy/alerts.yaml ${cwd}/secrets/viewer.token ${cwd}`);
+    await type('cp deploy/alerts.yaml ~/cluster/secrets/viewer.token ~/cluster');
     const [command, ...args] = [...onLan, programPath('Prometheus'), '--web.listen-address=127.0.0.1:9090'];
     const prometheus = spawn(command, args, { cwd, stdio: 'ignore' });
     const exited = once(prometheus, 'exit');
     try {
-      const query = `${onLan.join(' ')} curl -s --noproxy '*' '127.0.0.1:9090/api/v1/query?query=sum(consul_cluster_has_leader)'`;
+      const query = `curl -s --noproxy '*' '127.0.0.1:9090/api/v1/query?query=sum(consul_cluster_has_leader)'`;
       await deployment.until('three agents in Prometheus', async () =>
         (await type(`${query} || true`)).includes('"3"]'),
       );

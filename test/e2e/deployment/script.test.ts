@@ -93,13 +93,17 @@ describe.each(Object.entries(services))('the deployment of %s', { timeout }, (na
 
 describe('the script', { timeout }, () => {
   /** Returns the output and the Docker commands of a run. `respond` can replace the host's response. */
-  async function record(command: string, variables = {}, respond?: (call: string) => string | undefined) {
+  async function record(
+    command: string,
+    variables = {},
+    respond?: (call: string, host: FakeHost) => string | undefined,
+  ) {
     const host = hostWith({ labels }, 'new');
     const calls: string[] = [];
     workstation.docker = (args, input) => {
       calls.push(args.join(' '));
       return (
-        respond?.(args.join(' ')) ??
+        respond?.(args.join(' '), host) ??
         host.docker(args[0] === 'run' ? ['-H', '', 'exec', 'portolan', ...args.slice(8)] : args, input)
       );
     };
@@ -172,8 +176,9 @@ describe('the script', { timeout }, () => {
   });
 
   test('with agents of 0.3.0, the workstation plans the deployment, or refuses if it has no Docker', async () => {
-    const withOldAgents = (version: () => string) => (call: string) => {
-      if (/^-H .* deployment-/.test(call)) throw new Error('Available commands are:');
+    const withOldAgents = (version: () => string) => (call: string, host: FakeHost) => {
+      host.givesVerdicts = false;
+      if (/^-H .* portolan deployment-/.test(call)) throw new Error('Available commands are:');
       return call === 'version' ? version() : undefined;
     };
     const local = await record(
