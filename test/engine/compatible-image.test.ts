@@ -10,7 +10,7 @@ import { importPrograms, realConsul } from '../helpers/engine/images/program-ima
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
 const consul = noEngine === undefined ? await realConsul() : { reason: noEngine };
-const patience = { timeout: 90_000, interval: 500 };
+const pollOptions = { timeout: 90_000, interval: 500 };
 const server = 'agent -server -bootstrap-expect=1';
 const compat = 'portolan-compat';
 
@@ -43,8 +43,8 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
   const logOf = (service: string): Promise<string> => build.engine.api.logs(`test-${service}-1`);
   const request = (path: string, options = ''): Promise<string> =>
     inside('a', `curl -fsS ${options} localhost:8500/v1/${path}`);
-  const putKey = (): Promise<void> => expect.poll(() => request('kv/key', '-XPUT -dkept'), patience).toBe('true');
-  const expectKey = (): Promise<void> => expect.poll(() => request('kv/key?raw'), patience).toBe('kept');
+  const putKey = (): Promise<void> => expect.poll(() => request('kv/key', '-XPUT -dkept'), pollOptions).toBe('true');
+  const expectKey = (): Promise<void> => expect.poll(() => request('kv/key?raw'), pollOptions).toBe('kept');
   const userOfAgent = (): Promise<string> => inside('a', 'grep ^Uid /proc/$(busybox pidof node)/status | cut -f2');
 
   function write(path: string, content: object): void {
@@ -103,7 +103,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     await compose('down');
     await up(services, '10.86.1.0/24');
     await expectKey();
-    await expect.poll(() => request('status/peers'), patience).toMatch(/^\[("10\.86\.1\.\d+:8300",?){3}\]$/);
+    await expect.poll(() => request('status/peers'), pollOptions).toMatch(/^\[("10\.86\.1\.\d+:8300",?){3}\]$/);
   });
 
   test("the variables select the directories and the user, who can use the host's port 53", async () => {
@@ -119,7 +119,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       a: { image: compat, command: `${server} -bind=127.0.0.1`, network_mode: 'host', environment, volumes },
     });
     await expect
-      .poll(() => inside('a', 'nslookup -type=a consul.service.consul 127.0.0.1'), patience)
+      .poll(() => inside('a', 'nslookup -type=a consul.service.consul 127.0.0.1'), pollOptions)
       .toMatch(/consul\.service\.consul\nAddress: 127\.0\.0\.1/);
     expect(statSync(join(folder, 'data/raft'))).toMatchObject({ uid: 100, gid: 1000 });
   });
@@ -131,9 +131,9 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       web: { image: 'acme/one' },
     };
     await up(services);
-    await expect.poll(() => logOf('registrator'), patience).toContain('Agent is unreachable; retrying');
+    await expect.poll(() => logOf('registrator'), pollOptions).toContain('Agent is unreachable; retrying');
     await up({ ...services, a: { image: compat } });
-    await expect.poll(() => request('catalog/services'), patience).toContain('"one"');
+    await expect.poll(() => request('catalog/services'), pollOptions).toContain('"one"');
   });
 
   test("the default image leaves root's directory unchanged and warns, and its state takes precedence later", async () => {
@@ -154,7 +154,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     ['a variable', { environment: { CONSUL_LOCAL_CONFIG: '{"data_dir": "/portolan/data"}' } }],
   ])('%s selects /portolan/data despite a volume at /consul/data', async (_, service) => {
     await up({ a: { image: 'portolan', command: server, volumes: ['data-a:/consul/data'], ...service } });
-    await expect.poll(() => logOf('a'), patience).toContain('the agent stores its state in /portolan/data');
+    await expect.poll(() => logOf('a'), pollOptions).toContain('the agent stores its state in /portolan/data');
     expect(await inside('a', 'ls -A /consul/data')).toBe('');
   });
 
@@ -163,7 +163,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     const volumes = ['./data:/consul/data'];
     const explicit = `${server} -data-dir=/consul/data`;
     await up({ a: { image: 'consul', command: `consul ${explicit} -hcl=disable_update_check=true`, volumes } });
-    await expect.poll(() => logOf('a'), patience).toContain('cluster leadership acquired');
+    await expect.poll(() => logOf('a'), pollOptions).toContain('cluster leadership acquired');
     await compose('down');
     const fingerprint = (): string =>
       execFileSync('sh', ['-c', 'tar -c data | sha256sum'], { cwd: folder, encoding: 'utf8' });

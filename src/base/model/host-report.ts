@@ -175,7 +175,7 @@ export interface HostReportCalls {
     request: HostReportsRequest;
     reply: {
       readonly Reports: readonly StoredHostReport[];
-      /** The hosts whose reports are left out because of `Since`. */
+      /** The hosts whose reports are omitted because they have not changed after `Since`. */
       readonly Unchanged?: readonly HostReportState[];
       readonly Cursor?: string;
       /** The offset of the next page, or 0 after the last page. */
