@@ -51,14 +51,17 @@ function hostsOf({ nodes, reports }: Cluster): readonly ClusterHost[] {
   });
 }
 
+const hasInstance = ({ rows, deployed }: HostView): boolean =>
+  rows.length > 0 || deployed.some(({ fault, state }) => fault === undefined && state !== 'completed');
+
 /**
  * Returns whether every host is up, every row is healthy, and no service lacks an instance because of a failure.
- * @param needsRow Whether a result without rows fails, as it does for a name.
+ * @param needsInstance Whether a result fails unless it has a row or a worker without a fault, as it does for a name.
  */
-export function isClusterPassing(cluster: Cluster, nowMs: number, needsRow: boolean): boolean {
+export function isClusterPassing(cluster: Cluster, nowMs: number, needsInstance: boolean): boolean {
   const hosts = hostsOf(cluster);
   return (
-    (!needsRow || hosts.some(({ view }) => view.rows.length > 0)) &&
+    (!needsInstance || hosts.some(({ view }) => hasInstance(view))) &&
     hosts.every(({ view, isDown }) => !isDown && view.rows.every(({ state }) => isHealthy(state))) &&
     datacenterFindings(cluster.instances, cluster.reports, nowMs).every(({ severity }) => severity === 'warning')
   );

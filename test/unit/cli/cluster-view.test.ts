@@ -329,16 +329,28 @@ test.each([
   expect((await run(['doctor', 'worker'], [], reports)).stdout).toContain(sentence);
 });
 
+const worker = {
+  id: 'a',
+  name: 'shop-worker-1',
+  project: 'shop',
+  service: 'worker',
+  state: 'running',
+  registeredAs: [],
+};
+
 test('ps finds a worker that a full report has only among the deployed containers', async () => {
-  const worker = {
-    id: 'a',
-    name: 'shop-worker-1',
-    project: 'shop',
-    service: 'worker',
-    state: 'running',
-    registeredAs: [],
-  };
   const reports = [reportAbout(report('h2', { omittedContainers: 213, deployed: [worker] }), worker.name)];
   for (const flags of [[], ['-cluster']])
     expect((await run(['ps', ...flags, worker.name], [], reports)).stdout).toContain('shop-worker-1 (running)');
+});
+
+test.each([
+  [0, 'running', undefined],
+  [0, 'restarting', undefined],
+  [1, 'restarting', 'restart-loop'],
+  [1, 'exited', 'stopped'],
+  [1, 'completed', undefined],
+])('ps -cluster NAME exits with %i for a worker that is %s with the fault %s', async (exit, state, fault) => {
+  const reports = [reportAbout(report('h2', { deployed: [{ ...worker, state, fault }] }), worker.name)];
+  expect(await run(['ps', '-cluster', worker.name], [], reports)).toMatchObject({ exit });
 });
