@@ -69,7 +69,7 @@ run_with_temporary_token() (
   node=$(client_node "$host" "$server")
   rules="agent \"$node\" { policy = \"write\" }"
   [ "$3" = agent ] || rules="agent \"$node\" { policy = \"read\" } node \"$node\" { policy = \"write\" }"
-  policy=portolan-temporary-$3-$(cksum <<<"$node" | cut -d' ' -f1)
+  policy=portolan-temporary-$3-$(sha256_of_input <<<"$node" | cut -c 1-12)
   description="-description=A command of cluster.sh on $node"
 
   acl() { agent_with_token "$server" "$admin_token" acl "$@" </dev/null; }

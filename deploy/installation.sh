@@ -18,10 +18,10 @@ await_doctor() {
 # Fails if a host has an agent whose secret differs from a file, which need not exist. Usage: require_secret HOST FILE
 require_secret() {
   local installed
-  installed=$(in_agent_directory "$1" '[ ! -e cluster.secret ] || LC_ALL=C tr -cd "!-~" <cluster.secret | cksum' </dev/null)
+  installed=$(in_agent_directory "$1" '[ ! -e cluster.secret ] || LC_ALL=C tr -cd "!-~" <cluster.secret | sha256sum' </dev/null)
   [ -n "$installed" ] || return 0
   [ -e "$2" ] || die "$1 already has an agent, but $2 is missing. Restore that directory, or set PORTOLAN_CLUSTER_DIR."
-  [ "$installed" = "$(visible_characters <"$2" | cksum)" ] ||
+  [ "${installed%% *}" = "$(visible_characters <"$2" | sha256_of_input)" ] ||
     die "$1 has an agent with another secret than $2. If it is a member, add it to $inventory. Otherwise, uninstall it."
 }
 

@@ -17,6 +17,8 @@ choose_file_programs() {
   fi
 }
 
+sha256_of_input() { choose_file_programs && "${sha256[@]}" | cut -d ' ' -f 1; }
+
 literal_pattern() { printf '%s\n' "$1" | sed 's/[][*?\\]/\\&/g'; }
 
 # Usage: find_entries FIND_EXPRESSION...
