@@ -5,6 +5,8 @@
 # what changes (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
 # folder `application`. Afterwards, a new report and a new plan decide the exit code.
 
+# shellcheck source=deploy/watchdog.sh
+source "$repository/deploy/watchdog.sh"
 # shellcheck source=deploy/application/options.sh
 source "$repository/deploy/application/options.sh"
 # shellcheck source=deploy/application/input.sh

@@ -5,8 +5,10 @@
 connect_timeout_s=30
 # The timeout of a connection includes the time in which the user responds to the prompts of a jump host.
 prompt_timeout_s=60
-# An idle connection and a decrypted key outlast a slow build. They expire only if the script could not clean up.
+# An idle connection and a decrypted key outlast a slow build. They expire only if the watchdog is killed too.
 login_lifetime_s=3600
+# How close_connections ends a connection: at once (exit), or after its last session (stop).
+close_request='exit'
 
 # Docker starts ssh for each request, so this puts an `ssh` on the PATH that uses the shared connections. It logs in again
 # if a connection is lost or a server refuses a session. Several can do that at once, so they must not use the terminal.
@@ -36,13 +38,14 @@ kill "$PPID"
 END
   chmod +x "$scratch/ssh" "$scratch/refuse-prompt"
   export PORTOLAN_SSH PATH=$scratch:$PATH
+  start_watchdog
 }
 
 # A link stands for a connection of the user, which stays open.
 close_connections() {
   local socket
   for socket in "$scratch"/*.socket; do
-    [ ! -e "$socket" ] || [ -L "$socket" ] || ssh -S "$socket" -O exit host 2>/dev/null || true
+    [ ! -e "$socket" ] || [ -L "$socket" ] || ssh -S "$socket" -O "$close_request" host 2>/dev/null || true
   done
   [ ! -s "$scratch/ssh-agent.pid" ] || kill "$(cat "$scratch/ssh-agent.pid")" 2>/dev/null || true
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154,SC2034
-# Lets one deployment of a project run at a time. The lock is in the cluster (`portolan deployment-lock`), and a process
-# of this workstation renews it. If that process dies too, the next deployment takes the lock after it has expired.
+# Lets one deployment of a project run at a time. The lock is in the cluster (`portolan deployment-lock`), and the
+# watchdog renews it. If that process dies too, the next deployment takes the lock after it has expired.
 
 # The lock outlasts a leader election and a failed renewal. These times are in seconds.
 lock_expiry_s=30
@@ -8,7 +8,7 @@ lock_renewal_s=10
 lock_poll_s=2
 
 lock_id=$(od -An -N12 -tx1 /dev/urandom | tr -d ' \n')
-lock_holder='' lock_keeper=''
+lock_holder=''
 # The agents that may be asked, and the one that has responded.
 lock_hosts=() lock_host=''
 
@@ -46,38 +46,19 @@ acquire_lock() {
     sleep "$lock_poll_s"
   done
   case $state in
-    locked) start_lock_keeper && return ;;
+    locked) start_watchdog && return ;;
     outdated) detail="the agents are older than this script. Run '$host_command upgrade'." ;;
   esac
   lock_holder=''
   say "Warning: $project is not locked, so do not start another deployment of it until this one has ended. The cause: $detail"
 }
 
-# The steps of a command that was killed continue until their next safe point, so the keeper has its own process group.
-start_lock_keeper() {
-  set -m
-  keep_lock </dev/null >/dev/null 2>&1 &
-  lock_keeper=$!
-  set +m
-  disown "$lock_keeper"
-}
-
-keep_lock() {
-  local due=$((SECONDS + lock_renewal_s))
-  set +me
-  while kill -0 $$ || kill -0 "$(cat "$scratch/worker")"; do
-    sleep 1
-    [ "$SECONDS" -ge "$due" ] || continue
-    [[ $(ask_lock -renew) != *' busy '* ]] || : >"$scratch/lock-lost"
-    due=$((SECONDS + lock_renewal_s))
-  done
-  clean_up
-}
+renew_lock() { [[ -z $lock_holder || $(ask_lock -renew) != *' busy '* ]] || : >"$scratch/lock-lost"; }
 
 require_lock() { [ ! -e "$scratch/lock-lost" ] || die "the lock of $project has expired, and another command has taken it"; }
 
 release_lock() {
-  [ -z "$lock_keeper" ] || kill -- "-$lock_keeper" 2>/dev/null || true
+  stop_watchdog
   [ -z "$lock_holder" ] || ask_lock -release >/dev/null || true
-  lock_keeper='' lock_holder=''
+  lock_holder=''
 }

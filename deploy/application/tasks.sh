@@ -82,6 +82,7 @@ cmd_run() {
   # A console may stay open for hours, and must not block the deployments.
   restore_tags
   release_lock
+  start_watchdog
   one_off=$project-${operands[0]}-run-${lock_id:0:12}
   say "$task_host: running ${operands[0]}"
   run_attached run_one_off

@@ -55,6 +55,7 @@ const prelude = `set -euo pipefail
   parse_arguments "$@"
   resolve_input "\${operands[@]}"
   share_connections
+  stop_watchdog
   step_set_additions derived '{"services":{"web":{"dns":["172.17.0.1"]}}}' web
 `;
 

@@ -1,7 +1,9 @@
 // Deploys and operates an application through restrictive settings of a real SSH server.
-import { appendFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { spawnSync } from 'node:child_process';
+import { appendFileSync, existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { waitUntil } from '../../helpers/wait.ts';
 import { type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
@@ -35,6 +37,26 @@ describe.skipIf(skipReason !== undefined)('with fish as the login shell', { time
   test('a host is upgraded', async () => {
     expect(await cluster.workstation.type(`ssh ${client} status fish-path`)).toMatch(/fish$/);
     expect(await cluster.run(release, `upgrade ${client}`)).toContain('The agents are upgraded');
+  });
+
+  test('a killed command lets its session finish, and leaves no connection and no decrypted key', async () => {
+    const { workstation, hosts } = cluster;
+    await workstation.type(`cp ~/key ~/encrypted; ssh-keygen -qp -N phrase -f ~/encrypted; mkdir ~/prompting
+      sed '/BatchMode/d; s|/key"|/encrypted"|' ~/ssh_config >~/prompting/config; cd ~/prompting
+      printf '%s\\n' '#!/bin/sh' 'exec /usr/bin/ssh -F ~/prompting/config "$@"' >ssh
+      printf '%s\\n' '#!/bin/sh' 'echo "$SSH_AUTH_SOCK" >~/agent-socket; echo phrase' >ask; chmod +x ssh ask`);
+    // Node.js would close the input of a process that has exited, so the command reads from a named pipe.
+    const command = workstation.start(`export PATH=~/prompting:$PATH SSH_ASKPASS=ask SSH_ASKPASS_REQUIRE=force
+      mkfifo ~/input; exec deploy/cluster.sh cli kv put late - < <(timeout 600 cat ~/input)`);
+    await waitUntil('the session', async () => (await hosts[0].sh('ps -eo args')).includes('kv put late'), timeout);
+    const directory = dirname(await workstation.type('cat ~/agent-socket'));
+    const processes = (): number => Number(spawnSync('pgrep', ['-cf', `^ssh.*${directory}/`]).stdout);
+    expect(processes()).toBe(2);
+    command.kill('SIGKILL');
+    await waitUntil('the removal of the sockets', () => !existsSync(directory));
+    await workstation.type('printf value >~/input');
+    await waitUntil('the end of the connection and of the SSH agent', () => processes() === 0);
+    expect(await workstation.type('deploy/cluster.sh cli kv get late')).toBe('value');
   });
 
   test.each(Object.entries(settings))('all commands work with %s', async (_, [port, own, options]) => {

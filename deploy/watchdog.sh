@@ -1,0 +1,35 @@
+# shellcheck shell=bash disable=SC2154
+# The background process of cluster.sh. It renews the lock of a deployment, and cleans up after a command that was killed,
+# so that no lock, SSH connection or decrypted key remains.
+
+watchdog=''
+
+# The process has a copy of the variables, so start it again after the lock has changed. The steps of a killed command
+# continue until their next safe point, so it has its own process group.
+start_watchdog() {
+  stop_watchdog
+  set -m
+  watch_command </dev/null >/dev/null 2>&1 &
+  watchdog=$!
+  set +m
+  disown "$watchdog"
+}
+
+# With SIGKILL, a process that has only just started cannot run the traps that it has inherited.
+stop_watchdog() {
+  [ -z "$watchdog" ] || kill -KILL -- "-$watchdog" 2>/dev/null || true
+  watchdog=''
+}
+
+watch_command() {
+  local due=$((SECONDS + lock_renewal_s))
+  set +me
+  while kill -0 $$ || kill -0 "$(cat "$scratch/worker")"; do
+    sleep 1
+    [ "$SECONDS" -ge "$due" ] || continue
+    renew_lock
+    due=$((SECONDS + lock_renewal_s))
+  done
+  # A session that is still open, such as an import through `exec`, may finish.
+  close_request=stop clean_up
+}
