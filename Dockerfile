@@ -17,7 +17,7 @@ RUN node deploy/build/setup.mjs --bundle
 # COPY keeps the modes of the checkout, which depend on its owner's umask. The agent's user must be able to read the files.
 RUN chmod -R u=rwX,go=rX LICENSE dist docker && chmod 0755 docker/*.sh
 
-FROM ${NODE_IMAGE} AS agent
+FROM ${NODE_IMAGE} AS runtime
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
 # reap the orphaned processes of script checks. Virtual addresses need nft, iptables for their rule in Docker's chain
 # DOCKER-USER, and iproute2 for `ip` and `bridge`. The health checks of Compose files use curl and BusyBox's wget.
@@ -60,17 +60,19 @@ RUN { portolan keygen; \
       for command in version members info 'catalog services' 'kv get -keys'; do portolan $command; done; \
       wait; \
     } >/dev/null 2>&1; true
+ENV NODE_ENV=production HOME=/tmp
+# These are the HTTP and DNS ports.
+EXPOSE 8500/tcp 8600/tcp 8600/udp
+STOPSIGNAL SIGTERM
+
+FROM runtime AS agent
 # The agent runs as a non-root user. To use the Docker socket, the container needs only the socket's group:
 #   --group-add "$(stat -c %g /var/run/docker.sock)"
 USER 8500:8500
-ENV NODE_ENV=production HOME=/tmp
 VOLUME /portolan/data
-# These are the HTTP and DNS ports.
-EXPOSE 8500/tcp 8600/tcp 8600/udp
 # The health check runs in the shell and avoids starting Node.js (docker/portolan.sh). The timeout is long so that an
 # overloaded host does not report a working agent as unhealthy.
 HEALTHCHECK --interval=10s --timeout=30s --start-period=30s CMD ["portolan", "health"]
-STOPSIGNAL SIGTERM
 ENTRYPOINT ["tini", "--", "portolan-entrypoint"]
 CMD ["agent", "-dev", "-client", "0.0.0.0"]
 
@@ -82,29 +84,31 @@ ENTRYPOINT ["tini", "--", "portolan-entrypoint", "registrator"]
 
 # This variant replaces Consul's image. It starts as root like that image, so that it can use a directory that root owns
 # and port 53 of the host. The agent itself does not run as root (docker/compat-agent.sh).
-FROM agent AS compat
-USER 0:0
-# Scripts for that image use jq, BusyBox's programs and the user `consul`. They also need a shell that accepts `source`
-# and `[[`, and that replaces itself with its last command, so that the agent gets the stop signal.
+# It has no health check, which would fail in a container that moves the HTTP API or runs only a script.
+FROM runtime AS compat
+# Scripts for that image use jq, `nc -z` and BusyBox's programs. They also need a shell that accepts `source` and `[[`,
+# and that replaces itself with its last command, so that the agent gets the stop signal.
+# The user `consul` has the IDs to which users have given their directories and configuration files.
 RUN set -e; \
-    command -v jq >/dev/null || { \
+    { command -v jq && command -v nc.openbsd; } >/dev/null || { \
       apt-get update; \
-      apt-get install -y --no-install-recommends jq ca-certificates; \
+      apt-get install -y --no-install-recommends jq netcat-openbsd ca-certificates; \
       rm -rf /var/lib/apt/lists/*; \
     }; \
     for name in $(busybox --list); do \
       command -v "$name" >/dev/null || ln -sf "$(command -v busybox)" "/bin/$name"; \
     done; \
     ln -sf bash /bin/sh; \
-    echo 'consul:x:8500:8500:consul:/consul:/bin/sh' >>/etc/passwd; \
-    echo 'consul:x:8500:' >>/etc/group
+    ln -sf /bin/nc.openbsd /usr/local/bin/nc; \
+    echo 'consul:x:100:1000:consul:/consul:/bin/sh' >>/etc/passwd; \
+    echo 'consul:x:1000:' >>/etc/group; \
+    chown -R consul:consul /consul /portolan/data /portolan/config
+VOLUME /portolan/data
 COPY --from=build /build/docker/compat-agent.sh /usr/local/bin/portolan-compat-agent
 # Compose starts all agents at once, so the first join often fails. These defaults repeat it sooner.
 COPY --from=build /build/docker/compat.json /portolan/defaults/image.json
 ENV PORTOLAN_COMPAT=true
 EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp
-# The default check would fail in a container that moves the HTTP API or runs only a script.
-HEALTHCHECK NONE
 ENTRYPOINT ["portolan-entrypoint"]
 CMD ["agent", "-dev", "-client", "0.0.0.0"]
 

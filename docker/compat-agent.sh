@@ -9,7 +9,7 @@ has() { [ $((0x$effective >> $1 & 1)) = 1 ]; }
 
 if ! has 6 || ! has 7; then
   echo '==> To switch from root to its user, the agent needs the capabilities SETUID and SETGID.' \
-    'Add them, or start the container with --user 8500' >&2
+    'Add them, or start the container with --user consul' >&2
   exit 1
 fi
 
@@ -34,8 +34,8 @@ mkdir -p "$directory"
 # The agent runs as the directory's owner unless that is root, so a user's files keep their owner.
 owner=$(stat -L -c %u:%g "$directory")
 case $owner in
-  0:*) owner=8500:8500 ;;
-  *:0) owner=${owner%:*}:8500 ;;
+  0:*) owner=$(id -u consul):$(id -g consul) ;;
+  *:0) owner=${owner%:*}:$(id -g consul) ;;
 esac
 uid=${CONSUL_UID:-${owner%:*}}
 gid=${CONSUL_GID:-${owner#*:}}

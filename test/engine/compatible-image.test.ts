@@ -83,12 +83,25 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     write('config/agent.json', { data_dir: '/var/lib/consul' });
     await up({ a: { image: 'portolan', ...service } });
     await putKey();
-    expect(await userOfAgent()).toBe('8500');
+    expect(await userOfAgent()).toBe('image' in service ? '100' : '8500');
     await compose('down');
     await compose('up', '-d');
     await expectKey();
     await inside('a', 'consul members && consul reload && wget -q --spider http://localhost:8500/v1/status/leader');
     expect(await logOf('a')).not.toMatch(/data_directory_unused|only after a restart/);
+  });
+
+  test.each([
+    ['root and a volume', { volumes: ['./config:/consul/config', 'data-a:/consul/data'] }],
+    ['consul and a directory', { user: 'consul', volumes: ['./config:/consul/config', './data:/consul/data'] }],
+    ['its IDs and no volume', { user: '100:1000', volumes: ['./config:/consul/config'] }],
+  ])('the private files of the user consul work with %s', async (_, service) => {
+    write('config/agent.json', { datacenter: 'private' });
+    execFileSync('sh', ['-ec', 'mkdir data; chown -R 100:1000 config data; chmod -R go= config data'], { cwd: folder });
+    await up({ a: { image: compat, command: server, ...service } });
+    await putKey();
+    expect(await inside('a', 'nc -z localhost 8500 2>/dev/null && consul catalog datacenters')).toBe('private');
+    expect(await logOf('a')).not.toContain('data_directory_unused');
   });
 
   test('three servers that use -join keep a key when their names and addresses change', async () => {
@@ -111,8 +124,8 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     const environment = {
       CONSUL_DATA_DIR: '/data',
       CONSUL_CONFIG_DIR: '/config',
-      CONSUL_UID: '100',
-      CONSUL_GID: '1000',
+      CONSUL_UID: '101',
+      CONSUL_GID: '1001',
     };
     const volumes = ['./data:/data', './config:/config'];
     await up({
@@ -121,7 +134,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     await expect
       .poll(() => inside('a', 'nslookup -type=a consul.service.consul 127.0.0.1'), pollOptions)
       .toMatch(/consul\.service\.consul\nAddress: 127\.0\.0\.1/);
-    expect(statSync(join(folder, 'data/raft'))).toMatchObject({ uid: 100, gid: 1000 });
+    expect(statSync(join(folder, 'data/raft'))).toMatchObject({ uid: 101, gid: 1001 });
   });
 
   test('a registrator waits for its agent', async () => {

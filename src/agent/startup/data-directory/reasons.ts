@@ -26,7 +26,7 @@ export const reasons = {
   }),
   notWritable: (): Reason => ({
     cause: `User ${process.getuid?.()} cannot write to the mount. The state is lost when the container is removed.`,
-    remedy: `Make the mount writable, or use the image portolan-compat (docs/guides/migration.md). ${moveAdvice}`,
+    remedy: `Make the mount writable, or let the image portolan-compat start as root (docs/guides/migration.md). ${moveAdvice}`,
   }),
   notLocked: (error: string): Reason => ({
     cause: `The mount cannot be locked: ${error}.`,

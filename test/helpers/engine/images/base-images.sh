@@ -41,7 +41,7 @@ root=$work/node
 archive=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
 [ -n "$archive" ] || { echo 'apt knows no Debian archive; run apt-get update' >&2; exit 1; }
 mmdebstrap --quiet --variant=essential --skip=output/dev \
-  --include=libstdc++6,tini,nftables,iptables,iproute2,curl,jq,ca-certificates \
+  --include=libstdc++6,tini,nftables,iptables,iproute2,curl,jq,netcat-openbsd,ca-certificates \
   --aptopt='APT::Sandbox::User "root"' --dpkgopt=force-unsafe-io bookworm "$root" "deb $archive bookworm main"
 # Every engine suite loads this image, so files that no test reads are removed.
 rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$root"/usr/share/man \
