@@ -14,6 +14,7 @@ import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/imag
 import { programPath } from '../helpers/programs/conda-programs.ts';
 
 const timeout = 900_000;
+const inRelease = { tags: 'release' };
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
 
 interface Instance {
@@ -87,27 +88,31 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await type('deploy/cluster.sh logs -p shop --tail=20 db')).toContain('ready to accept connections');
   });
 
-  test('further deployments skip a dead host, remove a former service, and change nothing else', async () => {
-    const { spare, hosts, workstation } = deployment;
-    const before = await containers();
-    await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
-    const skip = workstation.commandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
-    expect(await type(`${skip} 2>&1`)).toMatch(
-      /worker connects to db:5432\n[^]*No container was changed\. A pull has failed/,
-    );
-    await type('mv ~/hosts ~/cluster/hosts');
+  test(
+    'further deployments skip a dead host, remove a former service, and change nothing else',
+    inRelease,
+    async () => {
+      const { spare, hosts, workstation } = deployment;
+      const before = await containers();
+      await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
+      const skip = workstation.commandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
+      expect(await type(`${skip} 2>&1`)).toMatch(
+        /worker connects to db:5432\n[^]*No container was changed\. A pull has failed/,
+      );
+      await type('mv ~/hosts ~/cluster/hosts');
 
-    const labels = ['project=shop', 'service=former', 'oneoff=False', 'config-hash=0'];
-    await hosts[1].docker(
-      'create',
-      '--name=shop-former-1',
-      ...labels.map((each) => `-lcom.docker.compose.${each}`),
-      'busybox',
-      'true',
-    );
-    await fromManual('guides/deployments.md', 'Rename or remove a service');
-    expect(await containers()).toEqual(before);
-  });
+      const labels = ['project=shop', 'service=former', 'oneoff=False', 'config-hash=0'];
+      await hosts[1].docker(
+        'create',
+        '--name=shop-former-1',
+        ...labels.map((each) => `-lcom.docker.compose.${each}`),
+        'busybox',
+        'true',
+      );
+      await fromManual('guides/deployments.md', 'Rename or remove a service');
+      expect(await containers()).toEqual(before);
+    },
+  );
 
   test("the manual's CLI commands run from the workstation", async () => {
     expect(await deployment.workstation.follow(4, 2)).toContain('shop-db-1');
@@ -129,7 +134,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect((await Promise.all(counters)).map((line) => Number.parseInt(line, 10))).toEqual(expected);
   });
 
-  test('setting up again restarts nothing, and one of three servers cannot be retired', async () => {
+  test('setting up again restarts nothing, and one of three servers cannot be retired', inRelease, async () => {
     const before = await onEachHost('ps', '--quiet');
     await deployment.workstation.follow(2);
     await expect(type('deploy/cluster.sh retire 10.0.0.11')).rejects.toThrow('Add its replacement first');
@@ -159,21 +164,25 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(before.join()).toMatch(/shop-migrate-1 .* exited[^]*shop-proxy-1 .* running[^]*shop-worker-1[^]*shop-db-1/);
   });
 
-  test('a failed migration stops the deployment before the web servers, and is reported until it is removed', async () => {
-    const before = await containers('shop-web');
-    const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; deploy/cluster.sh deploy ~/copy/compose.yaml`;
-    await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
-    expect(await containers('shop-web')).toEqual(before);
+  test(
+    'a failed migration stops the deployment before the web servers, and is reported until it is removed',
+    inRelease,
+    async () => {
+      const before = await containers('shop-web');
+      const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; deploy/cluster.sh deploy ~/copy/compose.yaml`;
+      await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
+      expect(await containers('shop-web')).toEqual(before);
 
-    const [host] = deployment.hosts;
-    const isReported = async (): Promise<boolean> =>
-      /shop-migrate-1 .* crashed/.test(await type('deploy/cluster.sh cli doctor -cluster || true'));
-    await deployment.until('the finding of the failed migration', isReported);
-    await host.docker('rm', 'shop-migrate-1');
-    await deployment.until('the end of that finding', async () => !(await isReported()));
-  });
+      const [host] = deployment.hosts;
+      const isReported = async (): Promise<boolean> =>
+        /shop-migrate-1 .* crashed/.test(await type('deploy/cluster.sh cli doctor -cluster || true'));
+      await deployment.until('the finding of the failed migration', isReported);
+      await host.docker('rm', 'shop-migrate-1');
+      await deployment.until('the end of that finding', async () => !(await isReported()));
+    },
+  );
 
-  test('a missing external network stops the deployment before its first change', async () => {
+  test('a missing external network stops the deployment before its first change', inRelease, async () => {
     const before = await containers();
     const network = 'networks: { default: { name: edge, external: true } }';
     const deploy = `echo '${network}' >~/external.yaml; deploy/cluster.sh deploy -f ${shop} -f ~/external.yaml`;
@@ -188,17 +197,21 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');
   });
 
-  test('doctor warns of the second database that "compose run" starts, and a deployment refuses to choose one', async () => {
-    const [host, other] = deployment.hosts;
-    await type(`echo 'services: { db: { labels: { SERVICE_CLUSTER_PORTS: 5432/private } } }' >~/label.yaml
+  test(
+    'doctor warns of the second database that "compose run" starts, and a deployment refuses to choose one',
+    inRelease,
+    async () => {
+      const [host, other] = deployment.hosts;
+      await type(`echo 'services: { db: { labels: { SERVICE_CLUSTER_PORTS: 5432/private } } }' >~/label.yaml
       docker -H ssh://${host.address} compose -f ${shop} -f ~/label.yaml run --rm migrate`);
-    await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
-    expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
-    await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow(
-      /db has two copies[^]*The one on 10\.0\.0\.11 was probably started/,
-    );
-    await host.docker('rm', '--force', 'shop-db-1');
-  });
+      await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
+      expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
+      await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow(
+        /db has two copies[^]*The one on 10\.0\.0\.11 was probably started/,
+      );
+      await host.docker('rm', '--force', 'shop-db-1');
+    },
+  );
 
   test('a rotated token is revoked, and its successor works', async () => {
     const previous = deployment.token('deploy');
@@ -211,7 +224,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
   test(
     'a fourth host joins, stays out after a leave, and takes over a service and is retired without a failed call',
-    { tags: 'release' },
+    inRelease,
     async () => {
       const { spare, hosts, workstation } = deployment;
       const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
@@ -305,17 +318,17 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await type('deploy/cluster.sh cli doctor')).toMatch(/^No problems found/);
   });
 
-  test('the cluster recovers from a power cut of its leader', { tags: 'release' }, async () => {
+  test('the cluster recovers from a power cut of its leader', inRelease, async () => {
     const order = await deployment.leaderFirst();
     const calls = await deployment.callsDuring(() => events.cutPower(deployment, order));
     expect(calls.filter(({ from, lookupError }) => lookupError && from !== order[0].name)).toEqual([]);
   });
 
-  test('after a shutdown of all hosts, any two elect a leader and serve calls', { tags: 'release' }, async () => {
+  test('after a shutdown of all hosts, any two elect a leader and serve calls', inRelease, async () => {
     await expect(events.shutDownAndStartTwo(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
 
-  test('a backup restores into a new cluster', async () => {
+  test('a backup restores into a new cluster', inRelease, async () => {
     await expect(events.restoreIntoNewCluster(deployment, deployment.hosts)).resolves.toBeUndefined();
   });
 

@@ -28,7 +28,14 @@ function hostWith(definition: Definition, image: string): FakeHost {
   return host;
 }
 
-describe.each(Object.entries(services))('the deployment of %s', { timeout }, (name, definition) => {
+// Each kind takes about a hundred runs of the script. These two replace a container in opposite orders.
+const inCi = ['a stateless service', 'a volume with a rollback'];
+const inRelease = Object.keys(services).filter((name) => !inCi.includes(name));
+describe.each(inCi)('the deployment of %s', { timeout }, describeInterruptions);
+describe.each(inRelease)('the deployment of %s', { tags: 'release', timeout }, describeInterruptions);
+
+function describeInterruptions(name: string): void {
+  const definition = services[name]!;
   const serving = (image: string): string[] => [`${image} running${definition.labels ? ' passing' : ''}`];
 
   describe.each(['new', 'broken'])('with a %s version', (image) => {
@@ -89,7 +96,7 @@ describe.each(Object.entries(services))('the deployment of %s', { timeout }, (na
       expect(steps).toBeGreaterThan(5);
     });
   });
-});
+}
 
 describe('the script', { timeout }, () => {
   /** Returns the output and the Docker commands of a run. `respond` can replace the host's response. */

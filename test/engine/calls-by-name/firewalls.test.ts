@@ -197,7 +197,7 @@ describe.skipIf(skipReason !== undefined)("calls by name and the host's firewall
     expect(results).toEqual(answered);
   });
 
-  test('a rollback to 0.3.0 and the upgrade from it lose no packet', { tags: 'release' }, async () => {
+  test('a rollback to 0.3.0 and the upgrade from it lose no packet', async () => {
     const program = join(await earlierCheckout('0.3.0'), 'dist/portolan.js');
     const rollBack = async (): Promise<void> => {
       await stopAgent();

@@ -42,5 +42,5 @@ describe.skipIf(skipReason !== undefined)('the image of an installed package', {
   }
 
   test('BuildKit uses the packaged bundle, without network access or node_modules', () => expectOfflineBuild('1'));
-  test('the classic builder does the same', { tags: 'release' }, () => expectOfflineBuild('0'));
+  test('the classic builder does the same', () => expectOfflineBuild('0'));
 });

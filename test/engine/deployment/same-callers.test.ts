@@ -164,28 +164,21 @@ describe.skipIf(skipReason !== undefined)('a deployed application', { timeout },
   beforeAll(async () => setUp(await releaseUnderTest()), timeout);
   afterAll(() => cluster?.close(), timeout);
 
-  const title = 'admits the same callers as on one host (seed %i)';
-  const compare = (seed: number) =>
-    expectSameCallers(seed, async (file) => cluster.run(await releaseUnderTest(), `deploy ${file}`));
-  const seeds = seedsOf({ quick: 3, soak: 40 });
-  test.each(seeds.slice(0, 1))(title, compare);
-  test.each(seeds.slice(1))(title, { tags: 'release' }, compare);
+  test.each(seedsOf({ quick: 3, soak: 40 }))('admits the same callers as on one host (seed %i)', (seed) =>
+    expectSameCallers(seed, async (file) => cluster.run(await releaseUnderTest(), `deploy ${file}`)),
+  );
 });
 
-describe.skipIf(skipReason !== undefined)(
-  'an application that 0.5.0 has deployed',
-  { tags: 'release', timeout },
-  () => {
-    beforeAll(async () => setUp(await earlierRelease('0.5.0')), timeout);
-    afterAll(() => cluster?.close(), timeout);
+describe.skipIf(skipReason !== undefined)('an application that 0.5.0 has deployed', { timeout }, () => {
+  beforeAll(async () => setUp(await earlierRelease('0.5.0')), timeout);
+  afterAll(() => cluster?.close(), timeout);
 
-    test(`admits the same callers after an upgrade of the agents, with its old containers (seed ${runSeed})`, () =>
-      expectSameCallers(runSeed, async (file, project) => {
-        await cluster.run(await earlierRelease('0.5.0'), `deploy ${file}`);
-        const before = await cluster.containersOf(project);
-        await cluster.upgrade(await releaseUnderTest());
-        await cluster.run(await releaseUnderTest(), `deploy ${file}`);
-        expect(await cluster.containersOf(project)).toEqual(before);
-      }));
-  },
-);
+  test(`admits the same callers after an upgrade of the agents, with its old containers (seed ${runSeed})`, () =>
+    expectSameCallers(runSeed, async (file, project) => {
+      await cluster.run(await earlierRelease('0.5.0'), `deploy ${file}`);
+      const before = await cluster.containersOf(project);
+      await cluster.upgrade(await releaseUnderTest());
+      await cluster.run(await releaseUnderTest(), `deploy ${file}`);
+      expect(await cluster.containersOf(project)).toEqual(before);
+    }));
+});
