@@ -100,10 +100,12 @@ source "$repository/deploy/installation.sh"
 source "$repository/deploy/retirement.sh"
 
 require_docker() {
+  local version
   [[ $1 =~ ^([[:alnum:]_][[:alnum:]_.-]*@)?[[:alnum:]][[:alnum:]_.-]*$ ]] || die "'$1' is not of the form [USER@]HOST"
   log_in "$1" || die "cannot run 'docker compose' on $1 over SSH"
-  shell_on "$1" 'docker compose ls' >/dev/null ||
+  version=$(shell_on "$1" 'docker --version; docker compose ls >/dev/null') ||
     die "cannot run 'docker compose' on $1 over SSH. The host needs Docker with Compose, and the user must be in the group docker."
+  warn_of_login_output "$1" "$version"
 }
 
 # Usage: agent_with_token HOST TOKEN PORTOLAN_ARGUMENT...
@@ -115,6 +117,12 @@ is_running() { on "$1" exec portolan portolan health >/dev/null 2>&1; }
 has_agent() { on "$1" exec portolan true >/dev/null 2>&1; }
 has_leader() { on "$1" exec portolan portolan health -leader >/dev/null 2>&1; }
 
+# Prints the errors that has_agent hides.
+explain_missing_agent() {
+  warn_of_login_output "$1" "$(shell_on "$1" 'docker --version' 2>/dev/null || true)"
+  on "$1" exec portolan true >&2 || true
+}
+
 # Prints the first server that has a leader, or else the first one whose agent runs. Usage: first_server [EXCEPT_HOST]
 first_server() {
   local condition host
@@ -122,6 +130,9 @@ first_server() {
     for host in $(hosts server); do
       if [ "$host" != "${1:-}" ] && log_in "$host" && "$condition" "$host"; then echo "$host" && return; fi
     done
+  done
+  for host in $(hosts server); do
+    [ "$host" = "${1:-}" ] || ! is_logged_in "$host" || explain_missing_agent "$host"
   done
   die "none of the servers in $inventory responds"
 }

@@ -129,5 +129,11 @@ log_in_to_all() {
   done
 } </dev/null
 
+# Docker's own error names only a malformed HTTP response. Usage: warn_of_login_output HOST OUTPUT_OF_DOCKER_VERSION
+warn_of_login_output() {
+  [[ $2 != ?*'Docker version '* ]] ||
+    say "Warning: the login on $1 writes to standard output, which breaks Docker's connection. Make its startup files, such as ~/.bashrc, print only in an interactive shell."
+}
+
 log_in() { log_in_to_all "$1" && is_logged_in "$1"; }
 require_login() { log_in "$1" || die "cannot log in to $1 over SSH"; }

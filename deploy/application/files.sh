@@ -20,7 +20,7 @@ step_describe_file() {
   [[ $special != ./* ]] || special=$path${special#.}
   [ -z "$special" ] ||
     die "cannot copy ${special%%$'\n'*}, because it is a socket, a pipe or a device, or has a line break in its name. $remedy"
-  bytes=$(find_in "$path" -type f -exec "${print_sizes[@]}" {} + | awk '{ sum += $1 } END { printf "%.0f", sum }')
+  bytes=$(find_in "$path" -type f ! -name .DS_Store -exec "${print_sizes[@]}" {} + | awk '{ sum += $1 } END { printf "%.0f", sum }')
   [ "$bytes" -le $(($4 * 1024 * 1024)) ] || die "$path is larger than $4 MiB, which is the limit for a copy. $remedy"
   digest=$(planned_digest_of "$path" "${@:6}") || die "cannot read $path"
   warn_of_drive_modes "$path"

@@ -59,6 +59,7 @@ print_state() {
   fi
   output=$(run_over_ssh "$1" "$script") || status=$?
   [ "$status" != 255 ] || { echo "unreachable $1" && return; }
+  warn_of_login_output "$1" "$output"
   if [[ $output == 'Docker version '* ]]; then
     printf '%s\n' "$output" | sed -n '\|^/|p' >"$scratch/$1.root"
     if [ "$status" = 0 ]; then echo "agent $1 cli"; else echo "reachable $1 cli"; fi

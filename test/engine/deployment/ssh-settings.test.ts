@@ -50,7 +50,7 @@ describe.skipIf(skipReason !== undefined)('with fish as the login shell', { time
       mkfifo ~/input; exec deploy/cluster.sh cli kv put late - < <(timeout 600 cat ~/input)`);
     await waitUntil('the session', async () => (await hosts[0].sh('ps -eo args')).includes('kv put late'), timeout);
     const directory = dirname(await workstation.type('cat ~/agent-socket'));
-    const processes = (): number => Number(spawnSync('pgrep', ['-cf', `^ssh.*${directory}/`]).stdout);
+    const processes = (): number => Number(spawnSync('pgrep', ['-cf', `${directory}/(ssh-agent|.* -fN )`]).stdout);
     expect(processes()).toBe(2);
     command.kill('SIGKILL');
     await waitUntil('the removal of the sockets', () => !existsSync(directory));

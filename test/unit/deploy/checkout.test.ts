@@ -66,6 +66,10 @@ describe("the Finder's files", () => {
     expect(rest).toEqual([digest, digest, './', './a [b]/', './page']);
   });
 
+  test('do not count for the size of a copy', () => {
+    expect(run(`${site}; browse 1; step_describe_file - 0 "$PWD/site" 1 20 | cut -d ' ' -f 5`)).toEqual(['2']);
+  });
+
   test('stay in a copy of version 0.6.0 while it matches, also for a further host', () => {
     const [clean, deployed, ...rest] = run(`${site}; digest; browse 1; digest_of site
       report=/var/lib/docker/portolan-files/shop/$(digest_of site)

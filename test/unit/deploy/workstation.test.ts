@@ -20,6 +20,14 @@ describe.skipIf(process.platform !== 'linux')('cluster.sh', { timeout: 120_000 }
       expect(fake.calls(/./)).toEqual([expect.stringMatching(`^ssh .* -fN .* ${a}$`)]);
     });
 
+    test.each(['backup file', 'upgrade', 'remove -p shop'])(
+      '"%s" names a login that writes to standard output',
+      async (command) => {
+        for (const host of [a, b, c]) fake.write(`${host}/greeting`, 'Agent pid 7\n');
+        await fake.fails(command, `the login on ${a} writes to standard output`);
+      },
+    );
+
     test.each([a, b])('lets SSH ask about the unknown key of %s', async (host) => {
       fake.write(`${host}/unknown-key`, '');
       expect(await fake.succeeds(`cli -host=${b} reload`)).toBe('');
