@@ -58,6 +58,7 @@ step_normalize_context() {
   local copy difference remedy sha256 print_modes print_sizes
   require_names "$2"
   [[ $3 != *$'\n'* ]] || return 0
+  warn_of_foreign_checkout "$3"
   if has_modes_of_umask "$3"; then
     difference='the file modes of your umask'
     remedy='List its large directories in .dockerignore, or check it out with the umask 022.'

@@ -24,6 +24,16 @@ git_state() (
   if [ -z "$(first_of --others)" ] && [ -n "$(first_of --cached)" ]; then echo tracked; else echo untracked; fi
 )
 
+# Git refuses to read another user's checkout, as in a container of a CI job. Usage: warn_of_foreign_checkout PATH
+warn_of_foreign_checkout() {
+  local folder=$1
+  [ -d "$folder" ] || folder=${1%/*}/
+  [[ ! -e $scratch/foreign-checkout && $(git -C "$folder" rev-parse --git-dir 2>&1) == *safe.directory* ]] || return 0
+  : >"$scratch/foreign-checkout"
+  say "Warning: Git does not read $1, because another user owns its checkout. Its files count as untracked, and keep their modes." \
+    "For the remedy, run: git$(shell_words -C "$folder") status"
+}
+
 # Prints the names that Git tracks within a directory. Usage: tracked_files PATH [OMITTED_PART...]
 tracked_files() (
   pathspecs=(.)
@@ -45,6 +55,7 @@ is_empty_path() {
 step_inspect_path() {
   local content=empty type=directory files=none parent=$3 ownership
   require_mounted_path "$3"
+  warn_of_foreign_checkout "$3"
   [ ! -f "$3" ] || type='file'
   if [ ! -e "$3" ]; then
     # The path may exist within a directory that the user cannot enter.

@@ -110,3 +110,11 @@ describe('a checkout whose modes Git ignores', () => {
     expect(lines.at(-1)).toMatch(/^-rwxr-xr-x/);
   });
 });
+
+test.each(['step_inspect_path - 0 "$PWD/compose.yaml"', 'step_normalize_context - web "$PWD"'])(
+  "%s warns once of another user's checkout",
+  (step) => {
+    const lines = run(`commit; export GIT_TEST_ASSUME_DIFFERENT_OWNER=1; ${step}; ${step}`);
+    expect(lines.filter((line) => line.includes('another user owns its checkout'))).toHaveLength(1);
+  },
+);
