@@ -57,7 +57,9 @@ export const app: readonly Command[] = [
     name: 'app config',
     operands: '[FILE]',
     summary: 'Print the Compose file that each host gets',
-    description: ['Prints the Compose file that each host gets, with the derived resolver, ports and files.'],
+    description: [
+      'Prints the Compose file that each host gets, with the derived resolver, ports and files. These depend on the images, so it pulls and builds those as a dry run does.',
+    ],
     flags: { ...common, ...planOptions, ...unlistedOption },
   }),
   scriptCommand({

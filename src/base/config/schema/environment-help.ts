@@ -99,7 +99,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_COMPAT: 'The image `portolan-compat` sets it to `true`. Only that image reads the following variables.',
     CONSUL_CONFIG_DIR: 'The directory of configuration files. The default is `/consul/config`.',
     'CONSUL_UID, CONSUL_GID':
-      "The numeric user and group of the agent. The default is the data directory's owner, or 8500 if that is root.",
+      "The numeric user and group of the agent. The default is the data directory's owner, or `consul` (100:1000) if that is root.",
     CONSUL_DISABLE_PERM_MGMT:
       "If it is set, no owner changes, and the agent runs as the container's user, even as root.",
   },
