@@ -1,6 +1,6 @@
 /** Runs the probe in a short-lived container of the agent's image, so that it needs nothing from the caller's image. */
 import type { DockerEngine, HelperContainer } from '../../../base/interfaces/index.ts';
-import { type LocalContainer, projectLabel } from '../trace/callers.ts';
+import { type LocalContainer, probeOption, projectLabel } from '../trace/callers.ts';
 import type { ProbeRequest, ProbeResult } from './call-probe.ts';
 
 export type ProbeEngine = DockerEngine & Required<Pick<DockerEngine, 'runHelper'>>;
@@ -16,7 +16,7 @@ export async function probeInContainer(
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const run = async (network: Omit<HelperContainer, 'argv'>): Promise<ProbeResult> => {
-    const argv = ['portolan', 'doctor', `-probe=${JSON.stringify(request)}`];
+    const argv = ['portolan', 'doctor', `${probeOption}${JSON.stringify(request)}`];
     const lines = await engine.runHelper({ argv, ...network }, signal);
     const output = lines.filter(({ stream }) => stream === 'stdout').map(({ text }) => text);
     if (output.at(-1) !== '}') throw new Error(`the probe has failed: ${lines[0]?.text ?? 'it printed nothing'}`);
@@ -30,7 +30,8 @@ export async function probeInContainer(
   const joined = run({ hostConfig: { NetworkMode: `container:${caller.id}`, UsernsMode } });
   await Promise.allSettled([joined]);
   // Docker dismantles the namespace when the caller exits, so a result from that time shows failures that do not exist.
-  const { State } = await engine.inspectContainer(caller.id, signal);
+  // With --rm, the caller is then also removed.
+  const { State } = (await engine.inspectContainer(caller.id, signal).catch(() => undefined)) ?? {};
   const isSameRun = State?.Running === true && State.Restarting !== true && State.StartedAt === caller.startedAt;
   return isSameRun ? joined : run(settingsOf(caller));
 }

@@ -8,6 +8,8 @@ const inspectedMax = 200;
 const concurrentMax = 8;
 
 export const projectLabel = 'com.docker.compose.project';
+/** The option with which `doctor` runs in its own short-lived container. */
+export const probeOption = '-probe=';
 
 export interface LocalContainer {
   readonly id: string;
@@ -96,6 +98,9 @@ export const hasRoute = ({ networks }: LocalContainer): boolean =>
 
 export const resolversOf = ({ owner }: LocalContainer): readonly string[] => owner.HostConfig?.Dns ?? [];
 
+/** The container of a concurrent `doctor NAME` has the name in its command too. */
+const isProbe = ({ configuration }: LocalContainer): boolean => configuration.includes(`\ndoctor\n${probeOption}`);
+
 interface CallerCriteria {
   /** The name as a caller dials it. */
   readonly name: string;
@@ -113,6 +118,7 @@ interface CallerCriteria {
 export function chooseCaller(containers: readonly LocalContainer[], criteria: CallerCriteria): Caller | undefined {
   const { name, project, agentResolver, instanceIds } = criteria;
   const ranked = containers
+    .filter((container) => !isProbe(container))
     .filter((container) => project === undefined || container.project === project)
     .map((container) => {
       const isInstance = instanceIds.has(container.id);

@@ -18,3 +18,8 @@ test('a restarting container is chosen only if it calls the name, or is the only
   expect([choose([unrelated]), choose([unrelated], 'shop')]).toEqual([undefined, 'unrelated']);
   expect(choose([web, container('worker', 'restarting', 'host=db')])).toBe('worker');
 });
+
+test('the probe of another command is never chosen', () => {
+  const probe = container('probe', 'running', 'portolan\ndoctor\n-probe={"name":"db"}');
+  expect(choose([probe, container('web', 'running')])).toBe('web');
+});
