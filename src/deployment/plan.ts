@@ -1,5 +1,6 @@
 /** Turns the report of deploy/application.sh into its next steps. */
 import { groupBy } from '../views/index.ts';
+import { warnOfPublishedBatchWorker } from './checks/batches.ts';
 import { checkDependencies } from './checks/dependency-checks.ts';
 import { checkDerivable, checkSeparations, warnOfCheckedPort } from './checks/derivation-checks.ts';
 import { checkChangedNetworks, warnOfChangedVolumes, warnOfOtherProjects } from './checks/host-checks.ts';
@@ -212,6 +213,7 @@ export function planVerification(report: string, request: Request): Plan {
   const waits = actions.filter(({ effect }) => effect === 'wait' || effect === 'confirm').flatMap(({ steps }) => steps);
   // The plan has already printed all other warnings.
   situation.warnings.length = 0;
+  for (const { site } of actions) warnOfPublishedBatchWorker(situation, site);
   for (const placement of placements) checkProxyRoutes(situation, placement);
   return planOf(examination, [...waits, ...finalSteps(examination)]);
 }

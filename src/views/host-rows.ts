@@ -46,6 +46,8 @@ export interface HostView {
   }[];
   /** The deployed containers that have no row, such as workers. */
   readonly deployed: readonly DeployedContainer[];
+  /** The number of deployed containers that fail and have no critical row. */
+  readonly brokenCount: number;
   /** The number of other containers that are not running. */
   readonly stoppedCount: number;
 }
@@ -170,7 +172,9 @@ export function hostView(input: {
     .map((group) => ({ ...group, worst: worstOf(group.own.map(severityOf)) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
   for (const { own } of sorted) rows.push(...own);
-  return { rows, excluded, deployed, stoppedCount };
+  const criticalIds = new Set(rows.filter(({ state }) => state === 'critical').map(({ container }) => container?.id));
+  const brokenCount = (input.deployed ?? []).filter((each) => isBroken(each) && !criticalIds.has(each.id)).length;
+  return { rows, excluded, deployed, brokenCount, stoppedCount };
 }
 
 /** Builds the rows of any host from the catalog, and from the host's report if there is one. */
@@ -244,7 +248,7 @@ export function countStates({ rows }: HostView): Readonly<Record<State, number>>
  */
 export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDown = false): string {
   const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
-  const broken = view.deployed.filter(isBroken).length;
+  const broken = view.brokenCount;
   if (view.rows.length === 0 && broken === 0) {
     if (isEngineDown) return 'The containers are unknown.';
     return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';

@@ -102,7 +102,8 @@ function faultOf(observation: Observation, status: string, restart: Restart | un
   const { startError, run, deployment } = container;
   if (startError !== undefined) return 'start-failed';
   if (restart === 'loop') return 'restart-loop';
-  if (status === 'restarting') return undefined;
+  // A server that moves to the background also exits with code 0, but never passes its checks.
+  if (status === 'restarting') return restart === 'batch' && observation.hasNeverPassed ? 'restart-loop' : undefined;
   if (ending === 'finished') return deployment?.mayComplete === false ? 'exited' : undefined;
   if (ending !== undefined) return ending;
   if (status === 'created') return 'not-started';

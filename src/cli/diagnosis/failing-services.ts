@@ -84,6 +84,7 @@ function containerFailures(host: Host, nowMs: number): Map<string, Failure> {
   for (const { name } of failingContainers(report, hasSuccessor))
     failures.set(name, { cause: `The container ${name} is failing.`, remedy: detailsRemedy(name) });
   for (const { container, severity, cause, remedy, command = '' } of exitFindings({ ...report, exits }, nowMs))
-    if (severity === 'critical') failures.set(container, { cause, remedy: `${remedy} ${command}`.trimEnd() });
+    if (severity === 'critical' || failures.has(container))
+      failures.set(container, { cause, remedy: `${remedy} ${command}`.trimEnd() });
   return failures;
 }

@@ -1,5 +1,5 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
-import { isBroken, readServiceMeta } from '../../base/lib/index.ts';
+import { readServiceMeta } from '../../base/lib/index.ts';
 import { countMisconfigured, countStates, type HostRow, hostPort, summarizeHost } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
@@ -40,7 +40,7 @@ export function healthSummary(
 ): Line {
   const { critical, warning, none, stopping, passing, unchecked } = countStates(view);
   const misconfigured = countMisconfigured(view);
-  const broken = view.deployed.filter(isBroken).length;
+  const broken = view.brokenCount;
   const counts = [
     ...(broken > 0 ? [`${broken} failing`] : []),
     ...(critical > 0 ? [`${critical} critical`] : []),

@@ -94,7 +94,7 @@ export function hostListing(host: Host): Listing {
       // A filtered list omits the footer about excluded and stopped containers.
       const isUnfiltered = indexes.length === view.rows.length;
       return drawHostTable(
-        isUnfiltered ? view : { rows: lines, excluded: [], deployed: [], stoppedCount: 0 },
+        isUnfiltered ? view : { rows: lines, excluded: [], deployed: [], brokenCount: 0, stoppedCount: 0 },
         renderOptions,
       );
     },

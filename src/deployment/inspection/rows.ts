@@ -1,5 +1,5 @@
 /** Describes where each service of an application runs, and where it should run but does not. */
-import { type ApplicationRow, applicationRowOf, containerStateOf } from '../../views/index.ts';
+import { type ApplicationRow, applicationRowOf, containerStateOf, faultLabelOf } from '../../views/index.ts';
 import { namesIn } from '../input/block.ts';
 import type { Container } from '../input/hosts.ts';
 import { shortIdOf } from '../input/images.ts';
@@ -45,11 +45,19 @@ function absentRows({ unknownHosts }: Situation, service: Service, sites: readon
   });
 }
 
+/** Adds what the state leaves open, as between a stop and a failed start. */
+function verdictNote({ verdict }: Container): string | false {
+  const { state, fault, isBatchWorker } = verdict ?? {};
+  if (fault === 'start-failed' || fault === 'out-of-memory') return faultLabelOf(fault);
+  return fault === undefined && isBatchWorker === true && state === 'restarting' && 'between batches';
+}
+
 function containerRow({ project }: Situation, site: Site, container: Container): ApplicationRow {
   const { service, host } = site;
   const { restartCount: restarts, isOneOff, image } = container;
   const isInFile = project.services.has(service.name);
   const notes = [
+    verdictNote(container),
     isOneOff && 'one-off',
     !isOneOff && !isInFile && project.services.size > 0 && 'not in the active profiles of the file',
     !isOneOff && service.hosts !== undefined && !isListed(site) && 'not one of its hosts',

@@ -2,7 +2,7 @@
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
  * service name. None of these states is a problem until a user asks about the name.
  */
-import { mayBelongTo } from '../../base/lib/index.ts';
+import { type ContainerVerdict, mayBelongTo } from '../../base/lib/index.ts';
 import type { ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
@@ -26,10 +26,11 @@ export function absenceFindings(
     const isFirst = (container: string): boolean => !seen.has(container) && Boolean(seen.add(container));
     const common = { severity: 'critical', node, services: [name] } as const;
     const unstarted = new Set(report.containers.filter(({ startError }) => startError).map(({ id }) => id));
+    const verdicts = new Map(report.containers.map(({ id, verdict }) => [id, verdict]));
     const ended = exits
       .toReversed()
       .filter(({ id, container, hasRestarted }) => !hasRestarted && !unstarted.has(id) && isFirst(container))
-      .map(({ container, services, cause, at, exitCode, isRemoved }): Finding => {
+      .map(({ id, container, services, cause, at, exitCode, isRemoved }): Finding => {
         const how = cause === 'stopped' ? faultLabelOf(cause) : `exited with code ${exitCode}`;
         return {
           ...common,
@@ -38,12 +39,22 @@ export function absenceFindings(
           cause: `${subjectOf(node, container, services)} ${how} ${ago(at, nowMs)}${isRemoved ? ', and was removed' : ''}.`,
           ...(isRemoved
             ? { remedy: 'Deploy the service again, or stop its callers.' }
-            : { remedy: `Start it on ${node}:`, command: `docker start ${shellQuote(container)}` }),
+            : (remedyForFinished(verdicts.get(id)) ?? {
+                remedy: `Start it on ${node}:`,
+                command: `docker start ${shellQuote(container)}`,
+              })),
         };
       });
     const others = report.containers.filter((container) => isFirst(container.name));
     return [...ended, ...others.map((container) => ({ ...common, ...explain(name, container, report) }))];
   });
+}
+
+/** A start would repeat a job, such as a migration. Returns undefined if the user should start it. */
+function remedyForFinished(verdict: ContainerVerdict | undefined): Pick<Finding, 'remedy'> | undefined {
+  if (verdict?.state === 'completed') return { remedy: 'It is a job that has completed, so it takes no calls.' };
+  const isBetweenRuns = verdict?.state === 'restarting' && verdict.fault === undefined;
+  return isBetweenRuns ? { remedy: 'It is between two runs, and Docker starts it again.' } : undefined;
 }
 
 function explain(
@@ -73,8 +84,10 @@ function explain(
       code: 'container_stopped',
       container: container.name,
       cause: `${subject} is not running: ${skipped?.reason ?? container.state}.`,
-      remedy: `Read its logs on ${node}, and then start it:`,
-      command: logsCommand(container.name),
+      ...(remedyForFinished(container.verdict) ?? {
+        remedy: `Read its logs on ${node}, and then start it:`,
+        command: logsCommand(container.name),
+      }),
     };
   }
   if (registered.includes(name)) {

@@ -88,7 +88,28 @@ function findingsOfExits({ node, containers, exits }: Report, nowMs: number): re
     const text = `${subjectOf(node, container, services)} ${label} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
     return [{ code, severity: 'critical', node, container, services, label, cause: text, ...remedy }];
   });
-  return [...unstarted, ...exited];
+  const explained = new Set([...unstarted, ...exited].map(({ container }) => container));
+  const workers = containers.filter(({ name }) => !explained.has(name)).flatMap((it) => workerFinding(node, it) ?? []);
+  return [...unstarted, ...exited, ...workers];
+}
+
+/** Reports the fault of a container that has no service and no other finding. It is a warning, because no call depends on it. */
+function workerFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
+  const { name, services, verdict: { fault } = {} } = container;
+  if (fault !== 'restart-loop' && fault !== 'unhealthy') return undefined;
+  if (services.length > 0 || registrationFinding(node, container) !== undefined) return undefined;
+  const [code, label] = kindOf(fault);
+  return {
+    code,
+    severity: 'warning',
+    node,
+    container: name,
+    services: [],
+    label,
+    cause: `${subjectOf(node, name, [])} ${label}.`,
+    remedy: `Read its logs on ${node}:`,
+    command: logsCommand(name),
+  };
 }
 
 /** Returns undefined unless the last start of the container has failed. */

@@ -83,3 +83,11 @@ describe('without a verdict', () => {
     expect(plan(alone({ ...db, health: 'unhealthy', failingStreak })).actions).toEqual([action]);
   });
 });
+
+test('the verification warns of a batch worker only if it publishes a port', () => {
+  const running = { a: [{ ...web, verdict: { state: 'running', isBatchWorker: true } }] };
+  const warningWith = (ports: object[]) =>
+    verify({ services: { web: { ...on('a'), ports } }, running, sections }).warning;
+  expect(warningWith([{ published: '8080', target: 80 }])).toContain('counts as a batch worker');
+  expect(warningWith([])).toBe('');
+});

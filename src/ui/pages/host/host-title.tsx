@@ -3,7 +3,6 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RegistratorView } from '../../../http/index.ts';
 import { ecsTaskEndpoint } from '../../../base/interfaces/index.ts';
-import { isBroken } from '../../../base/lib/index.ts';
 import { countStates, type HostView, summarizeHost } from '../../../views/index.ts';
 import { announceThrottled } from '../../components/live-region.tsx';
 
@@ -61,7 +60,7 @@ export function HostTitle(props: {
 /** Renders the summary with its leading clause in the colour of the worst state. */
 export function HostSummary({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
   const { critical: services, warning } = countStates(view);
-  const critical = services + view.deployed.filter(isBroken).length;
+  const critical = services + view.brokenCount;
   const words = critical + warning > 0 ? text.split(/[,.]\s|\.$| and /)[0] : undefined;
   if (words === undefined) return <b>{text}</b>;
   return (

@@ -1,5 +1,6 @@
 // Asks every reader about the same container, and requires one answer.
 import { describe, expect, test } from 'vitest';
+import { absenceFindings, exitFindings } from '../../../../src/views/index.ts';
 import { type Definition, Readers } from './readers.ts';
 
 type Behavior = (readers: Readers) => void;
@@ -104,6 +105,7 @@ describe('a check in the state warning', () => {
     // `ps` is documented to exit with 1 for any service that is not passing.
     expect((await readers.ask()).fails).toEqual({
       ps: true,
+      psSummary: false,
       doctor: false,
       ui: false,
       metric: false,
@@ -125,6 +127,35 @@ test('a container is healthy for every reader after a pause, although Docker say
   const { states, fails } = await readers.ask();
   expect(engine.inspectNow(id).State?.Health?.Status).toBe('unhealthy');
   expect([states, fails]).toEqual([forAll(states, 'healthy'), forAll(fails, false)]);
+});
+
+test('a server that exits with code 0 and has never passed fails for every reader between its runs', async () => {
+  const readers = await Readers.create(checked);
+  checkExitsWith(2)(readers);
+  restarts(0, 4)(readers);
+  expect((await readers.deploy()).word).not.toBe('ready');
+  await readers.host.clock.advance(40_000);
+  const { states, fails } = await readers.ask();
+  expect([states, fails]).toEqual([forAll(states, 'restarting'), forAll(fails, true)]);
+});
+
+test.each<[string, Definition, Behavior, notes: string[], remedy: string]>([
+  ['a completed job', {}, after(2, exits(0)), [], 'It is a job that has completed'],
+  ['a batch worker', worker, restarts(0, 4), ['between batches'], 'It is between two runs'],
+  ['a lack of memory', published, outOfMemoryAfterThreadDump, ['ran out of memory'], 'Start it'],
+])('app ps and doctor NAME recognize %s', async (_, definition, behavior, notes, remedy) => {
+  const readers = await Readers.create(definition);
+  behavior(readers);
+  await readers.host.clock.advance(130_000);
+  expect((await readers.ask()).notes.slice(-2, -1)).toEqual(notes);
+  expect(absenceFindings('shop-app', [await readers.report()], [], 0)[0]!.remedy).toContain(remedy);
+});
+
+test('the restart loop of a worker that was not deployed is a warning, which changes no exit code', async () => {
+  const readers = await Readers.create(worker, { labels: {} });
+  restarts(1, 1)(readers);
+  await readers.host.clock.advance(130_000);
+  expect(exitFindings(await readers.report(), 0)).toMatchObject([{ code: 'restart_loop', severity: 'warning' }]);
 });
 
 test('the wait sees an exit whose event has not arrived', async () => {

@@ -13,7 +13,7 @@ import { hostReport } from '../../../../src/base/model/wire/index.ts';
 import { allPassing, fetchHost, toVerdictRows } from '../../../../src/cli/host-view/index.ts';
 import { awaitReadiness, type Readiness } from '../../../../src/cli/shared/containers/readiness.ts';
 import { type Condition, planListing, type Tolerance } from '../../../../src/deployment/index.ts';
-import { datacenterFindings, deployedServicesOf } from '../../../../src/views/index.ts';
+import { datacenterFindings, deployedServicesOf, summarizeHost } from '../../../../src/views/index.ts';
 import { deployedLabels } from '../../../helpers/components/deployed-labels.ts';
 import { silentLogger as logger } from '../../../helpers/components/registrator.ts';
 import { silentMetrics } from '../../../helpers/metrics.ts';
@@ -92,18 +92,21 @@ export class Readers {
     const report = await this.report();
     const host = await this.#finish(fetchHost(this.#client));
     const sample = await this.#sample();
-    const listing = planListing(reportOf(sample), { ...requestOf(sample), only: [] }, ([row]) => row!.state);
+    const listing = planListing(reportOf(sample), { ...requestOf(sample), only: [] }, ([row]) => JSON.stringify(row));
+    const { state, notes } = JSON.parse(listing.steps[0]![1] as string);
     const replica = deployedServicesOf([report])[0]!.replicas[0]!;
     const findings = datacenterFindings(this.#instances(), [report], this.host.clock.wallMs());
     return {
+      notes,
       states: {
         ps: host.deployed[0]!.state,
-        appPs: listing.steps[0]![1],
+        appPs: state,
         ui: replica.row.state,
         report: report.containers[0]!.verdict!.state,
       },
       fails: {
         ps: !allPassing(host, undefined),
+        psSummary: /fails|critical/.test(summarizeHost(host.view, true)),
         doctor: findings.some(({ severity }) => severity === 'critical'),
         ui: replica.state === 'critical',
         metric: this.gauges.get('failing') === 1,

@@ -1,0 +1,10 @@
+/** Without a check, a server that moves to the background cannot be told from a worker that has ended a batch. */
+import { isWorkingBatchWorker } from '../input/verdicts.ts';
+import type { Site, Situation } from '../placement.ts';
+
+export function warnOfPublishedBatchWorker({ warnings }: Situation, { service, host, containers }: Site): void {
+  if ((service.definition.ports ?? []).length === 0 || !containers.some(isWorkingBatchWorker)) return;
+  warnings.push(
+    `${service.name} on ${host.name} publishes a port, but exits with code 0 and is restarted, so it counts as a batch worker. If it is a server, it is down between its runs. Keep its program in the foreground, and give it a check:\n  SERVICE_CHECK_TCP: "true"`,
+  );
+}
