@@ -286,7 +286,7 @@ describe.skipIf(skipReason !== undefined)('private ports', { timeout }, () => {
     },
   );
 
-  describe('after a boot or a rollback', { tags: 'release' }, () => {
+  describe('after a boot or a rollback', () => {
     beforeAll(async () => {
       const { archive } = await earlierRelease('0.4.0');
       for (const host of [b, c]) await host.docker('load', '-q', '-i', archive);

@@ -235,7 +235,7 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     await Promise.all(cluster.hosts.map((host, index) => host.docker('rm', '-f', `etcd-etcd${index + 1}-1`)));
   });
 
-  test('Sentinel fails over beside an unrelated Redis, which keeps its data', { tags: 'release' }, async () => {
+  test('Sentinel fails over beside an unrelated Redis, which keeps its data', async () => {
     const redis =
       (host: Machine, container: string, ...args: readonly string[]) =>
       () =>

@@ -57,7 +57,6 @@ describe.skipIf(skipReason !== undefined)('a deployed application', { timeout },
 
   test.each(seedsOf({ quick: 1, soak: 5 }))(
     'runs the same as on one host after every kind of change (seed %i)',
-    { tags: 'release' },
     (seed) => expectSameReleases('long', seed, allChanges, pullPolicies),
   );
 });
