@@ -53,7 +53,7 @@ const prelude = `set -euo pipefail
   source "$repository/deploy/logins.sh"
   source "$repository/deploy/application.sh"
   parse_arguments "$@"
-  resolve_input "\${operands[@]}"
+  resolve_input \${operands[@]+"\${operands[@]}"}
   share_connections
   stop_watchdog
   step_set_additions derived '{"services":{"web":{"dns":["172.17.0.1"]}}}' web
