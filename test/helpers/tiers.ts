@@ -17,7 +17,7 @@ export const commandOfTier: Readonly<Record<Tier, string>> = {
 export const smokeFiles = ['e2e/smoke.test.ts', 'e2e/lazy-loading.test.ts', 'e2e/containers/registration.test.ts'];
 
 const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
-  fast: ['unit/', 'simulation/', ...smokeFiles],
+  fast: ['unit/', 'unit/deploy/steps/', 'simulation/', ...smokeFiles],
   ci: [
     // A new suite belongs to this tier.
     '',

@@ -1,6 +1,6 @@
 // Runs the wait for a new container on a simulated clock, which advances by ten seconds for each inspection.
 import { expect, test } from 'vitest';
-import { runFunctions } from './script-functions.ts';
+import { runFunctions } from '../script-functions.ts';
 
 const slowStart = '0 restarts, $( ((SECONDS < 170)) && echo starting || echo healthy)';
 const crashLoop = '$((SECONDS / 10)) restarts, starting';
