@@ -304,6 +304,21 @@ describe('credential sources', () => {
   });
 
   test.each([
+    ['temporary', 'SESSION/a+b=='],
+    ['permanent', undefined],
+  ])('a request with the profile %s has the session token %s', async (profile, token) => {
+    const pair = ['aws_access_key_id = AKID', 'aws_secret_access_key = TOPSECRET'];
+    const lines = ['[temporary]', ...pair, 'aws_session_token = SESSION/a+b==', '[permanent]', ...pair];
+    const { resolve, requests } = setUp({
+      variables: { AWS_REGION: 'eu-west-1', HOME: '/root', AWS_PROFILE: profile, AWS_SESSION_TOKEN: 'SESSION-OTHER' },
+      files: { '/root/.aws/credentials': lines.join('\r\n') },
+      responses: { [ec2]: both },
+    });
+    expect(await resolve(entry)).toHaveLength(2);
+    expect(requests[0]!.headers['X-Amz-Security-Token']).toBe(token);
+  });
+
+  test.each([
     [{ AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/opaque-path' }, 'http://169.254.170.2/v2/opaque-path'],
     [
       { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://127.0.0.1:51679/opaque-path' },
