@@ -90,4 +90,4 @@ secrets:
 
 volumes:
   data:
-    name: portolan # The README's `docker run` command uses the same volume.
+    name: portolan # The `docker run` command in docs/installation.md uses the same volume.

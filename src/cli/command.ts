@@ -120,7 +120,7 @@ export interface CommandDefinition<S extends FlagSpecs> {
   readonly operands?: string;
   /** One line for lists of commands. */
   readonly summary: string;
-  /** Paragraphs for the help. */
+  /** Paragraphs for the help. One that starts with "- " is an item of a list. */
   readonly description: readonly string[];
   readonly flags: S;
   /** Also accepts flags after the first positional argument, which Consul's commands do not. */
@@ -347,7 +347,12 @@ export function formatHelp(
   const lines = [
     `Usage: portolan ${name}${Object.keys(flags).length > 0 ? ' [options]' : ''}${operands ? ` ${operands}` : ''}`,
   ];
-  for (const paragraph of description) lines.push('', ...wrap(paragraph, 2));
+  for (const [index, paragraph] of description.entries()) {
+    const isItem = paragraph.startsWith('- ');
+    if (!isItem || !description[index - 1]?.startsWith('- ')) lines.push('');
+    if (isItem) lines.push(`  - ${wrap(paragraph.slice(2), 4).join('\n').trimStart()}`);
+    else lines.push(...wrap(paragraph, 2));
+  }
   const example = examples[name];
   if (example !== undefined) lines.push('', 'Example:', '', `  portolan ${example}`);
   const list = (title: string, names: readonly string[]): void => {

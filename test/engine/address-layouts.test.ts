@@ -154,7 +154,7 @@ describe.skipIf(skipReason !== undefined)(
       expect(await host.portolan('doctor', '-metadata=never')).toMatch(/^No problems found/);
     }
 
-    test("with the README's command follows a dock in another subnet, and works offline", async () => {
+    test("with the manual's command follows a dock in another subnet, and works offline", async () => {
       const host = await startHost('-bind=127.0.0.1');
       await connect(host, 'eth0', '10.20.0');
       await expectServiceAt(host, '10.20.0.5');

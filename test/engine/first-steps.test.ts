@@ -1,4 +1,4 @@
-// Follows the README and the first tutorial on a machine that has only Docker. The commands are read from the pages.
+// Follows the README and the first tutorial on one machine. The commands are read from the pages.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import { commandBlocks } from '../helpers/manual-blocks.mjs';
 import { Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { importPrograms } from '../helpers/engine/images/program-image.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const timeout = 600_000;
@@ -17,6 +18,9 @@ const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipRe
 const readPage = (path: string): string => readFileSync(join(repository, path), 'utf8');
 const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 const warningsIn = (log: string): string[] => linesOf(log).filter((line) => /\[(WARN|ERROR)\]/.test(line));
+const replicasIn = (output: string): string[] => output.match(/(?<=replica )[\da-f]{12}/g) ?? [];
+const request = (path: string): string => `curl -sSf --noproxy '*' http://localhost:8500/${path}`;
+const lookUp = (service: string): string => `dig @127.0.0.1 -p 8600 ${service}.service.consul +short`;
 
 /** Returns the command blocks below a heading. */
 function commandsOf(page: string, heading: string): string[] {
@@ -25,14 +29,21 @@ function commandsOf(page: string, heading: string): string[] {
 }
 
 describe.skipIf(skipReason !== undefined)('the first steps on one machine', { timeout }, () => {
-  const [start, kill, remove] = commandsOf('README.md', 'Quick start') as [string, string, string];
+  const readme = commandBlocks(readPage('README.md'))
+    .filter(({ mark }) => mark !== 'not run')
+    .map(({ code }) => code.trim());
+  const start = commandsOf('README.md', 'Quick start')[0]!;
+  const remove = readme.find((block) => block.includes('virtual-addresses remove'))!;
   let directory: string;
   let lan: Switch;
   let machine: Machine;
 
   const inClone = (commands: string): Promise<string> => machine.sh(`cd ${repository}\n${commands}`);
-  /** The later tests need the agent's container name, so this also runs after a failure. */
-  const removeExample = async (): Promise<void> => void (await inClone(remove));
+  /** The later tests need the agent's ports and container name, so this also runs after a failure. */
+  async function removeExamples(): Promise<void> {
+    await pressCtrlC();
+    await inClone(`docker ps -aq | xargs -r docker rm -fv\n${remove}`);
+  }
   const rules = (): Promise<string> => machine.sh('nft list ruleset; iptables-save');
 
   /** Repeats a command until its output is accepted, whatever its exit code. */
@@ -44,9 +55,19 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     return output;
   }
 
-  /** Starts the quick start in the background, as if in the first terminal. Its output goes to the file `terminal`. */
-  const inFirstTerminal = (command: string): Promise<string> =>
-    machine.sh(`(cd ${repository} && ${command}) >terminal 2>&1 </dev/null &`);
+  /** Starts commands in the first terminal, whose output is the file `terminal`. Its shell continues after Ctrl-C. */
+  const inFirstTerminal = (commands: string): Promise<string> =>
+    machine.sh(
+      ': >terminal; setsid env --default-signal=INT sh -c "$1" >terminal 2>&1 </dev/null & echo $! >terminal.pid',
+      `trap : INT; cd ${repository}\n${commands}`,
+    );
+
+  const waitForPrompt = (): Promise<string> => waitForOutput('pgrep -g $(cat terminal.pid)', (output) => output === '');
+
+  async function pressCtrlC(): Promise<void> {
+    await machine.sh('kill -INT -$(cat terminal.pid) || true');
+    await waitForPrompt();
+  }
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'portolan-first-steps-'));
@@ -57,6 +78,15 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await machine.docker('import', `${images}/node-24-bookworm-slim.tar`, 'node:24-bookworm-slim');
     await machine.docker('import', `${images}/busybox-1.36.tar`, 'busybox:1.36');
     await machine.docker('tag', 'busybox:1.36', 'busybox');
+    await importPrograms(machine, 'nginx', {
+      programs: [],
+      files: { 'www/index.html': 'the blog\n' },
+      changes: ['EXPOSE 80', 'CMD ["httpd", "-f", "-h", "/www"]'],
+    });
+    await importPrograms(machine, 'redis:7', {
+      programs: ['redis-server', 'redis-cli'],
+      changes: ['EXPOSE 6379', 'VOLUME /data', 'CMD ["redis-server"]'],
+    });
   }, timeout);
 
   afterAll(async () => {
@@ -66,12 +96,16 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     rmSync(directory, { recursive: true, force: true });
   }, timeout);
 
-  test('the quick start calls three replicas by name, and no new connection fails when one is killed', async () => {
-    onTestFinished(removeExample, timeout);
-    const replicasIn = (output: string): string[] => output.match(/(?<=replica )[\da-f]{12}/g) ?? [];
-    await inFirstTerminal(linesOf(start).at(-1)!);
+  async function followNpmStart(block: string): Promise<void> {
+    await inFirstTerminal(block);
+    await waitForOutput(request('ui/'), (output) => output.includes('<title>'));
+    await pressCtrlC();
+  }
+
+  async function followQuickStart(up: string, kill: string): Promise<void> {
+    await inFirstTerminal(up);
     await waitForOutput('cat terminal', (output) => new Set(replicasIn(output)).size === 3);
-    expect(await machine.sh('curl -sSf --noproxy "*" http://localhost:8500/ui/')).toContain('<title>');
+    expect(await machine.sh(request('ui/'))).toContain('<title>');
     expect(await machine.sh('docker exec portolan portolan doctor -metadata=never')).toMatch(/^No problems found\./);
 
     expect(warningsIn(await machine.sh('cat terminal'))).toEqual([]);
@@ -87,23 +121,79 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     const killedReplica = 'Check is now critical: check=service:laptop:demo-shop-1:80';
     expect(warningsIn(output).filter((line) => !line.includes(killedReplica))).toEqual([]);
     expect(await inClone(callByName!)).toMatch(/^replica [\da-f]{12}$/);
+  }
 
-    await inClone(remove);
-    expect(await machine.docker('ps', '--all', '--quiet')).toBe('');
+  async function followRegistration(block: string): Promise<void> {
+    expect(linesOf(await inClone(block)).at(-1)).toBe(machine.address);
+    // The container on loopback starts first, so the agent has seen it when it registers the other one.
+    await machine.sh(`
+      docker run -d --name loopback -p 127.0.0.1:8081:80 nginx
+      docker run -d --name unlabeled -p 8082:80 nginx`);
+    const instances = await waitForOutput(request('v1/catalog/service/nginx'), (text) => text.includes('unlabeled'));
+    expect(JSON.parse(instances)).toMatchObject([{ ServiceAddress: machine.address, ServicePort: 8082 }]);
+    await machine.docker('rm', '--force', 'loopback', 'unlabeled');
+  }
+
+  async function followCommandCheck(block: string): Promise<void> {
+    await inClone(block);
+    await waitForOutput(lookUp('redis'), (output) => output === machine.address);
+    await machine.sh('docker exec redis redis-cli config set requirepass example');
+    await waitForOutput(request('v1/health/state/critical'), (output) => output.includes('NOAUTH'));
+    expect(await machine.sh(lookUp('redis'))).toBe('');
+  }
+
+  async function expectOnlyReplicasToRespond(): Promise<void> {
+    const calls = 'for i in $(seq 50); do wget -Y off -qO- http://shop.virtual.consul/ || echo failed; done';
+    const responses = await machine.docker('exec', 'demo-caller-1', 'sh', '-c', calls);
+    const replicas = await machine.sh('docker inspect -f "replica {{.Config.Hostname}}" demo-shop-2 demo-shop-3');
+    expect(new Set(linesOf(responses))).toEqual(new Set(linesOf(replicas)));
+  }
+
+  async function followCluster(block: string): Promise<void> {
+    await inFirstTerminal(block);
+    for (const service of ['shop', 'stock'])
+      await waitForOutput(request(`v1/health/service/${service}?passing`), (output) => output.startsWith('[{'));
+    const read = async (path: string): Promise<object> => JSON.parse(await machine.sh(request(`v1/${path}`)));
+    expect(await read('status/peers')).toHaveLength(3);
+    expect(Object.keys(await read('catalog/services'))).toEqual(['consul', 'shop', 'stock']);
+    expect(await read('catalog/service/shop')).toHaveLength(1);
+    expect(await read('health/state/critical')).toEqual([]);
+    await pressCtrlC();
+  }
+
+  async function expectNoLeftovers(): Promise<void> {
+    expect(await machine.sh('docker ps -aq; docker volume ls -q; docker network ls -qf type=custom')).toBe('');
     expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);
+  }
+
+  test("the README's blocks work in order, and no example affects another", async () => {
+    onTestFinished(removeExamples, timeout);
+    const blocks = [...readme];
+    const next = (): string => blocks.shift()!;
+    await followNpmStart(next());
+    await followQuickStart(next(), next());
+    await followRegistration(next());
+    await followCommandCheck(next());
+    await expectOnlyReplicasToRespond();
+    await inClone(next());
+    await waitForPrompt();
+    await expectNoLeftovers();
+    await followCluster(next());
+    await expectNoLeftovers();
+    expect(blocks).toEqual([]);
   });
 
   test('the quick start says so if the agent cannot load its rules', async () => {
-    onTestFinished(removeExample, timeout);
+    onTestFinished(removeExamples, timeout);
     writeFileSync(join(directory, 'limited.yaml'), 'services: { portolan: { cap_add: !override [SETUID, SETGID] } }');
-    await inFirstTerminal(linesOf(start).at(-1)!.replace(' up --build', ` -f ${directory}/limited.yaml up`));
+    await inFirstTerminal(start.replace(' up --build', ` -f ${directory}/limited.yaml up`));
     await waitForOutput('cat terminal', (output) => output.includes('Calls by name do not work on this machine'));
     await waitForOutput('docker exec portolan portolan doctor', (output) => output.includes('NET_ADMIN'));
   });
 
   test('the tutorial calls the healthy replicas by their short and full names', async () => {
     const tutorial = readPage('docs/tutorial.md');
-    await inClone(commandsOf('README.md', 'Run in a container')[0]!);
+    await inClone(commandsOf('docs/installation.md', 'Container image')[0]!);
     await machine.sh(
       'mkdir tutorial; printf %s "$1" >tutorial/compose.yaml',
       /```yaml\n([^]*?)```/.exec(tutorial)![1]!,
@@ -133,7 +223,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(commands).toEqual([]);
   });
 
-  test("uninstalling the README's agent leaves no rule, volume or image", async () => {
+  test("uninstalling the tutorial's agent leaves no rule, volume or image", async () => {
     expect(await rules()).toContain('portolan');
     await machine.sh(commandsOf('docs/installation.md', 'Uninstall')[0]!);
     expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);

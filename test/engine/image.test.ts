@@ -226,9 +226,9 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'second');
   });
 
-  test("the README's command preserves keys, ACLs and services across a restart", async () => {
-    const readme = await readFile(join(repository, 'README.md'), 'utf8');
-    const line = /^docker run -d --name portolan [^`]*/m.exec(readme)![0];
+  test("the manual's command preserves keys, ACLs and services across a restart", async () => {
+    const page = await readFile(join(repository, 'docs/installation.md'), 'utf8');
+    const line = /^docker run -d --name portolan [^`]*/m.exec(page)![0];
     const here = line
       .replaceAll(' /var/run:/', ` ${build.socketDir}:/`)
       // No DNS query may leave the test's network namespace.
@@ -253,7 +253,7 @@ describe.skipIf(skip)('the image', () => {
     expect(await inside('portolan', 'portolan', 'kv', 'get', 'quay')).toBe('7');
   });
 
-  test('after a daemon restart, an agent started as in the README reconnects, but one that mounts only the socket file becomes unhealthy', async () => {
+  test('after a daemon restart, an agent started as in the manual reconnects, but one that mounts only the socket file becomes unhealthy', async () => {
     await engine.run('--name', 'stale', ...hardened, ...socketFlags, 'portolan');
     await waitForLog('stale', 'connected to the Docker daemon');
     await engine.stopDaemon();

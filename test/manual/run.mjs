@@ -117,16 +117,13 @@ async function withAgent(command, cwd, work) {
 }
 
 async function runFromSource() {
-  const readme = readFileSync(join(clone, 'README.md'), 'utf8');
-  const [{ code: start }, { code: then }] = commandBlocks(readme).filter(
-    ({ detail }) => detail === 'test/manual/run.mjs',
+  const [start, install] = ['README.md', 'docs/installation.md'].map(
+    (page) =>
+      commandBlocks(readFileSync(join(clone, page), 'utf8')).find(({ detail }) => detail === 'test/manual/run.mjs')
+        .code,
   );
-  // There is no Docker engine here, so the commands that depend on a container are skipped, and `ps` exits with 2.
-  const commands = then
-    .replace('portolan ps', 'portolan ps || [ $? = 2 ]')
-    .split('\n')
-    .filter((line) => !/^(docker|dig) /.test(line))
-    .join('\n');
+  // There is no Docker engine here, so `ps` exits with 2.
+  const commands = `${install}\nportolan ps || [ $? = 2 ]`;
   const folder = emptyFolder('first');
   // The clone is copied to reuse its installed packages.
   const script = `cp -r ${clone} portolan && cd portolan\n${start}`;

@@ -1,4 +1,4 @@
-/** A Docker host whose agent runs from the image, with the README's command. */
+/** A Docker host whose agent runs from the image, with the manual's command for a single host. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentProblem, VirtualAddress } from '../../../src/base/model/index.ts';
@@ -6,8 +6,8 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { runIn } from '../support/router.ts';
 import { type BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 
-const readme = readFileSync(join(repository, 'README.md'), 'utf8');
-const [, readmeOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(readme) ?? [];
+const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
+const [, documentedOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(page) ?? [];
 
 export class Host {
   readonly name: string;
@@ -40,7 +40,7 @@ export class Host {
   }
 
   /** @param resolver the host's own resolver. */
-  async startAgent(resolver: string, args: readonly string[], options = readmeOptions): Promise<void> {
+  async startAgent(resolver: string, args: readonly string[], options = documentedOptions): Promise<void> {
     const words = options
       .replace('/var/run:', `${this.build.socketDir}:`)
       // The test engine shares this machine's file, so `--dns` stands for the host's resolver.

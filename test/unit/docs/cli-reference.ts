@@ -45,7 +45,11 @@ function commandSection({ help, documentation: { name, description, flags } }: C
   return [
     `### ${name}`,
     `\`${usage}\`${links.length > 0 ? ` (shared flags: ${links.join(', ')})` : ''}`,
-    description.map(markdown).join(' '),
+    // The items of a list have no empty lines between them.
+    description
+      .map(markdown)
+      .join('\n\n')
+      .replaceAll(/^(- .*\n)\n(?=- )/gm, '$1'),
     ...(ownFlags.length > 0 ? [flagTable(Object.fromEntries(ownFlags))] : []),
   ].join('\n\n');
 }

@@ -17,7 +17,7 @@ const run = promisify(execFile);
  * @param options.changes Dockerfile instructions.
  */
 export async function importPrograms(
-  engine: TestEngine,
+  engine: Pick<TestEngine, 'docker'>,
   image: string,
   options: {
     readonly programs: readonly string[];
