@@ -41,8 +41,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   const inClone = (commands: string): Promise<string> => machine.sh(`cd ${repository}\n${commands}`);
   /** The later tests need the agent's ports and container name, so this also runs after a failure. */
   async function removeExamples(): Promise<void> {
+    await machine.sh('docker ps -aq | xargs -r docker rm -fv');
     await pressCtrlC();
-    await inClone(`docker ps -aq | xargs -r docker rm -fv\n${remove}`);
+    await inClone(remove);
   }
   const rules = (): Promise<string> => machine.sh('nft list ruleset; iptables-save');
 

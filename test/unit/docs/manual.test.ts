@@ -126,6 +126,7 @@ const values = new Set([
   'deploy.update_config',
   'pull_policy',
   'service_completed_successfully',
+  'volumes_from',
 ]);
 
 test('the troubleshooting page explains every finding', () => {
