@@ -1,4 +1,4 @@
-# Fails unless its input is one line of JSON with only the keys of src/deployment/derivation/additions.ts. Other keys, such
+# Fails unless its input is one line of JSON with only the keys of src/deployment/decisions/additions.ts. Other keys, such
 # as env_file, would make Compose read the workstation's files, and a single $ would give it the workstation's variables.
 
 function is_permitted_key(key) {

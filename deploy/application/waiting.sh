@@ -10,7 +10,7 @@ wait_notice_s=20
 
 # If this is set, a new container has failed once it is unhealthy, or has restarted so often.
 restarts_max=''
-# What the waits accept from unchanged containers. src/deployment/steps/step.ts describes the values.
+# What the waits accept from unchanged containers. src/deployment/script/step.ts describes the values.
 tolerance=''
 
 # Prints the last output of a failing healthcheck.

@@ -1,11 +1,7 @@
 export { ReportError } from './input/report.ts';
-export { planExec, planListing, planListingPreparation, planLogs } from './inspection/plan.ts';
-export {
-  planDeployment,
-  planDerivation,
-  planPreparation,
-  planTask,
-  planVerification,
-  planVerificationPreparation,
-} from './plan.ts';
-export { type Condition, formatStep, type Tolerance } from './steps/step.ts';
+export { planDeployment } from './plans/deployment.ts';
+export { planExec, planListing, planListingPreparation, planLogs } from './plans/inspection.ts';
+export { planDerivation, planPreparation } from './plans/preparation.ts';
+export { planTask } from './plans/task.ts';
+export { planVerification, planVerificationPreparation } from './plans/verification.ts';
+export { type Condition, formatStep, type Tolerance } from './script/step.ts';

@@ -1,6 +1,7 @@
 /** Without a check, a server that moves to the background cannot be told from a worker that has ended a batch. */
+import type { Site } from '../decisions/placement/sites.ts';
+import type { Situation } from '../input/situation.ts';
 import { isWorkingBatchWorker } from '../input/verdicts.ts';
-import type { Site, Situation } from '../placement.ts';
 
 export function warnOfPublishedBatchWorker({ warnings }: Situation, { service, host, containers }: Site): void {
   if ((service.definition.ports ?? []).length === 0 || !containers.some(isWorkingBatchWorker)) return;

@@ -1,9 +1,10 @@
 /** Notices a file that is meant for another cluster, such as that of staging with the hosts of production. */
 import { formatList } from '../../views/index.ts';
+import { isNamedHost } from '../decisions/placement/sites.ts';
+import { findingsOf } from '../decisions/severity.ts';
 import { namesIn } from '../input/block.ts';
+import type { Situation } from '../input/situation.ts';
 import { isSameHost } from '../input/unknown-hosts.ts';
-import { isNamedHost, type Situation } from '../placement.ts';
-import { findingsOf } from '../severity.ts';
 
 /** @param hasEffects Whether the command can change a container or its data. */
 export function checkCluster(situation: Situation, hasEffects: boolean): void {

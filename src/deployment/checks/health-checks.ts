@@ -5,9 +5,12 @@ import {
   isTrue,
   requestsIgnoring,
 } from '../../host/registrator/index.ts';
-import { derivedPortsOf, derivesPorts } from '../derivation/port-labels.ts';
-import { declaredPortsOf } from '../derivation/declared-ports.ts';
-import { allVariablesAt, type Placement, settingsOf, type Site, type Situation, variablesAt } from '../placement.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import type { Site } from '../decisions/placement/sites.ts';
+import { allVariablesAt, settingsOf, variablesAt } from '../decisions/placement/variables.ts';
+import { declaredPortsOf } from '../decisions/ports/declared-ports.ts';
+import { derivedPortsOf, derivesPorts } from '../decisions/ports/port-labels.ts';
+import type { Situation } from '../input/situation.ts';
 
 export function warnOfIneffectiveChecks({ request, warnings }: Situation, placements: readonly Placement[]): void {
   // A task or a job often inherits the labels of a server, and is not meant to be checked.

@@ -1,8 +1,9 @@
 /** Checks what Compose would do on the hosts beside replacing containers. */
 import { formatList } from '../../views/index.ts';
+import { conflictOf } from '../decisions/actions/removal.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
 import type { Host } from '../input/hosts.ts';
-import type { Placement, Situation } from '../placement.ts';
-import { conflictOf } from '../steps/removal.ts';
+import type { Situation } from '../input/situation.ts';
 
 /** Compose would stop the containers of one service and then fail, because the other services still use the network. */
 export function checkChangedNetworks({ workstation, project, hosts, refusals }: Situation): void {

@@ -1,11 +1,13 @@
 /** Names the cases in which a service may not run the image that the user expects. */
 import { formatFullList, groupBy } from '../../views/index.ts';
-import type { Choice } from '../images/choice.ts';
-import { laterTagOf } from '../images/policy.ts';
-import { keepsItsImage } from '../stores/recognition.ts';
+import type { Choice } from '../decisions/images/choice.ts';
+import { laterTagOf } from '../decisions/images/policy.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import { hostNames, isStateful, type Site } from '../decisions/placement/sites.ts';
+import { choosesImagesOnce } from '../decisions/severity.ts';
+import { keepsItsImage } from '../decisions/stores/recognition.ts';
 import { isImageId, shortIdOf } from '../input/images.ts';
-import { hostNames, isStateful, type Placement, type Site, type Situation } from '../placement.ts';
-import { choosesImagesOnce } from '../severity.ts';
+import type { Situation } from '../input/situation.ts';
 
 /** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
 export function checkImages(situation: Situation, { service, targets }: Placement, choices: readonly Choice[]): void {

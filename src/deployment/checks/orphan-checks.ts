@@ -1,10 +1,11 @@
 /** Checks the containers whose service the active profiles of the file do not have. */
 import { formatList } from '../../views/index.ts';
-import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
+import { conflictOf } from '../decisions/actions/removal.ts';
+import { mentionsOf, settingsTextOf } from '../decisions/calls/mentions.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
 import type { Container, Host } from '../input/hosts.ts';
 import type { Project } from '../input/project.ts';
-import type { Placement, Situation } from '../placement.ts';
-import { conflictOf } from '../steps/removal.ts';
+import type { Situation } from '../input/situation.ts';
 
 const orphansOn = ({ containers }: Host, { name, services }: Project): readonly Container[] =>
   containers.filter((each) => each.project === name && !services.has(each.service));

@@ -1,10 +1,12 @@
 /** Checks that the deployment finds all existing containers of the application, and can wait for the new ones. */
 import { formatList } from '../../views/index.ts';
+import { type Placement, unknownHostsOf } from '../decisions/placement/placement.ts';
+import { hostNames } from '../decisions/placement/sites.ts';
+import { findingsOf } from '../decisions/severity.ts';
 import { namesIn } from '../input/block.ts';
 import { repositoryOf } from '../input/images.ts';
+import type { Situation } from '../input/situation.ts';
 import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
-import { hostNames, type Placement, settingsOf, type Situation } from '../placement.ts';
-import { findingsOf } from '../severity.ts';
 
 /**
  * Without a name, the project is named after the directory, so another checkout would start a second copy. A service with
@@ -43,21 +45,6 @@ export function checkAppendedHosts(situation: Situation, { service, targets }: P
   const key = service.definition['x-hosts'] ? 'x-hosts' : 'hosts';
   findingsOf(situation, 'derivation').push(
     `${service.name} would run on ${hostNames(targets)}, because Compose appends the ${key} of an override file to the first list. If that is intended, write all hosts as one string in the override file:\n  ${key}: ${[...base, ...added].join(', ')}\nTo use only the hosts of the override file, write:\n  ${key}: ${merged.slice(base.length).join(', ')}`,
-  );
-}
-
-/** Returns the hosts that could not be examined and may have a container of the service. */
-export function unknownHostsOf(
-  { project, unknownHosts }: Situation,
-  { service, sites }: Placement,
-): readonly UnknownHost[] {
-  // The cluster knows only the containers that have ports.
-  const isVisible =
-    service.definition.ports !== undefined || sites.some((site) => settingsOf(site).has('cluster_ports'));
-  const isOwn = (name: string): boolean =>
-    name === service.definition.container_name || name.replace(/-\d+$/, '') === `${project.name}-${service.name}`;
-  return unknownHosts.filter(
-    ({ containerNames }) => containerNames === undefined || !isVisible || containerNames.some(isOwn),
   );
 }
 

@@ -3,7 +3,8 @@
  * than configure a container, and the steps of a replacement could skip that.
  */
 import { formatFullList } from '../../views/index.ts';
-import type { Placement, Situation } from '../placement.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import type { Situation } from '../input/situation.ts';
 
 /** The planner reads these. */
 const planned = `build command configs container_name depends_on deploy dns dns_search entrypoint environment expose

@@ -1,7 +1,9 @@
 /** Finds misspelled settings, which Compose accepts because it allows any extension and any label. */
 import { editDistance } from '../../base/lib/index.ts';
 import { describeMisspelling } from '../../host/registrator/index.ts';
-import { type Placement, type Situation, variablesAt } from '../placement.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import { variablesAt } from '../decisions/placement/variables.ts';
+import type { Situation } from '../input/situation.ts';
 
 const hostsKey = 'x-hosts';
 

@@ -1,11 +1,11 @@
 /** Builds the rows of a plan. */
-import { portOriginAt } from '../derivation/port-labels.ts';
+import { namesOf, trialsOf } from '../decisions/actions/leftovers.ts';
+import { isStateful, type Site } from '../decisions/placement/sites.ts';
+import { portOriginAt } from '../decisions/ports/port-labels.ts';
 import { agentImageOf } from '../input/hosts.ts';
-import { isStateful, type Site } from '../placement.ts';
+import type { Step } from '../script/step.ts';
 import { stopHookSteps } from './hooks.ts';
-import { namesOf, trialsOf } from './leftovers.ts';
 import { awaitStep, drainSteps, healthAfterReturn, reloadSteps } from './replacement.ts';
-import type { Step } from './step.ts';
 
 /**
  * - `update` gives the service new containers.

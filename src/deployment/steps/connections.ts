@@ -1,22 +1,19 @@
 /** Plans the real connections that show whether the services reach each other. */
 import { groupBy } from '../../views/index.ts';
-import type { Call } from '../calls/calls.ts';
-import { calledPortsOf, sharesNetwork } from '../calls/cluster-ports.ts';
-import { settingsTextOf } from '../calls/mentions.ts';
-import { obstaclesOf } from '../calls/obstacles.ts';
-import { derivesPorts, isServer } from '../derivation/port-labels.ts';
+import type { Call } from '../decisions/calls/calls.ts';
+import { groundOfCall } from '../decisions/calls/grounds.ts';
+import { settingsTextOf } from '../decisions/calls/mentions.ts';
+import { sharesNetwork } from '../decisions/calls/networks.ts';
+import { obstaclesOf } from '../decisions/calls/obstacles.ts';
+import { instancesOf, type Placement } from '../decisions/placement/placement.ts';
+import { isActive, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { variablesAt } from '../decisions/placement/variables.ts';
+import { calledPortsOf } from '../decisions/ports/cluster-ports.ts';
+import { derivesPorts, isServer } from '../decisions/ports/port-labels.ts';
+import { isError } from '../decisions/severity.ts';
 import { agentImageOf } from '../input/hosts.ts';
-import {
-  instancesOf,
-  isActive,
-  type Placement,
-  type Site,
-  sitesOf,
-  type Situation,
-  variablesAt,
-} from '../placement.ts';
-import { groundOfCall, isError } from '../severity.ts';
-import { asWarning, type ConnectStep, type Step } from './step.ts';
+import type { Situation } from '../input/situation.ts';
+import { asWarning, type ConnectStep, type Step } from '../script/step.ts';
 
 /** The number of a service's cluster ports that a probe tries. It bounds the connections to a service with a range of ports. */
 const portsMax = 16;

@@ -1,12 +1,6 @@
 /** Decides what one service needs on one host. */
 import { formatFullList } from '../../views/index.ts';
-import { hasChangedPortOrigin } from '../derivation/port-labels.ts';
-import type { Container } from '../input/hosts.ts';
-import { hasUnassessedRestarts, isInDoubt, isWorkingBatchWorker } from '../input/verdicts.ts';
-import { isStateful, type Site, sitesOf, type Situation } from '../placement.ts';
-import { type Action, action, type Effect } from './action.ts';
-import { canRunStopHooks } from './hooks.ts';
-import { recover } from './leftovers.ts';
+import { recover } from '../decisions/actions/leftovers.ts';
 import {
   checkUpdateConfig,
   hasAvoidableDowntime,
@@ -14,9 +8,16 @@ import {
   mayComplete,
   methodDescriptions,
   methodOf,
-} from './method.ts';
+} from '../decisions/actions/method.ts';
+import { isStateful, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { hasChangedPortOrigin } from '../decisions/ports/port-labels.ts';
+import type { Container } from '../input/hosts.ts';
+import type { Situation } from '../input/situation.ts';
+import { hasUnassessedRestarts, isInDoubt, isWorkingBatchWorker } from '../input/verdicts.ts';
+import type { Step, Tolerance } from '../script/step.ts';
+import { type Action, action, type Effect } from './action.ts';
+import { canRunStopHooks } from './hooks.ts';
 import { awaitStep, type Probes, reloadSteps, replacementSteps } from './replacement.ts';
-import type { Step, Tolerance } from './step.ts';
 
 const verification = 'unchanged, wait until it is healthy';
 

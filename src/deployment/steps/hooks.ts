@@ -1,10 +1,11 @@
 /** Sees to the hooks that a replacement would skip, because only Compose knows of them. */
-import type { Call } from '../calls/calls.ts';
+import type { Call } from '../decisions/calls/calls.ts';
+import { isActive, isStateful, type Site } from '../decisions/placement/sites.ts';
+import { findingsOf } from '../decisions/severity.ts';
 import type { Container } from '../input/hosts.ts';
 import type { Service } from '../input/project.ts';
-import { isActive, isStateful, type Site, type Situation } from '../placement.ts';
-import { findingsOf } from '../severity.ts';
-import type { Step } from './step.ts';
+import type { Situation } from '../input/situation.ts';
+import type { Step } from '../script/step.ts';
 
 /** The variables reach Docker as an env file, so that they are on no command line. Its values have one line. */
 export const canRunStopHooks = ({ definition: { pre_stop: hooks = [] } }: Service): boolean =>

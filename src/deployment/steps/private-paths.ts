@@ -1,12 +1,15 @@
 /** Plans one connection to a private port for each pair of hosts, which shows whether their network carries private calls. */
 import { groupBy } from '../../views/index.ts';
-import type { Call } from '../calls/calls.ts';
-import { sharesNetwork } from '../calls/cluster-ports.ts';
-import { groundOfPath, type Path, pathsTo } from '../calls/paths.ts';
+import type { Call } from '../decisions/calls/calls.ts';
+import { groundOfPath } from '../decisions/calls/grounds.ts';
+import { sharesNetwork } from '../decisions/calls/networks.ts';
+import { type Path, pathsTo } from '../decisions/calls/paths.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import { isActive, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { isError } from '../decisions/severity.ts';
 import { agentImageOf, type PrivatePort } from '../input/hosts.ts';
-import { isActive, type Placement, type Site, sitesOf, type Situation } from '../placement.ts';
-import { isError } from '../severity.ts';
-import type { Step } from './step.ts';
+import type { Situation } from '../input/situation.ts';
+import type { Step } from '../script/step.ts';
 
 /** The number of a host's private ports that are tried. A program need not listen on each. */
 const portsMax = 32;

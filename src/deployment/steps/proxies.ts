@@ -1,8 +1,8 @@
 /** Decides which proxies may be restarted if they cannot reload. */
-import type { Situation } from '../placement.ts';
-import { takesPrecautions } from '../severity.ts';
+import { takesPrecautions } from '../decisions/severity.ts';
+import type { Situation } from '../input/situation.ts';
+import type { Step } from '../script/step.ts';
 import type { Action } from './action.ts';
-import type { Step } from './step.ts';
 
 /** A shared network does not show that a proxy calls the service, but its `depends_on` does. */
 export function withRestartLimit(situation: Situation, { site, steps }: Action): readonly Step[] {

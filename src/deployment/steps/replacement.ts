@@ -1,14 +1,16 @@
 /** Plans how the containers of one service on one host are replaced. */
 import { formatFullList } from '../../views/index.ts';
-import { derivedPortsOf } from '../derivation/port-labels.ts';
+import { asideNameOf, namesOf, trialNameOf } from '../decisions/actions/leftovers.ts';
+import { anonymousVolumesOf, mayComplete, type Method, previousOf } from '../decisions/actions/method.ts';
+import { isStateful, type Site } from '../decisions/placement/sites.ts';
+import { settingsOf } from '../decisions/placement/variables.ts';
+import { derivedPortsOf } from '../decisions/ports/port-labels.ts';
+import { followsStatedLimits } from '../decisions/severity.ts';
 import type { Container } from '../input/hosts.ts';
+import type { Situation } from '../input/situation.ts';
 import { isFailing } from '../input/verdicts.ts';
-import { isStateful, settingsOf, type Site, type Situation } from '../placement.ts';
-import { followsStatedLimits } from '../severity.ts';
+import type { Condition, Step } from '../script/step.ts';
 import { stopHookSteps } from './hooks.ts';
-import { asideNameOf, namesOf, trialNameOf } from './leftovers.ts';
-import { anonymousVolumesOf, mayComplete, type Method, previousOf } from './method.ts';
-import type { Condition, Step } from './step.ts';
 
 /** How long a container without a health check must run before it counts as working, in seconds. It detects a crash at the start. */
 const uncheckedSeconds = 5;

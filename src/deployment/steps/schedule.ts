@@ -1,13 +1,15 @@
 /** Decides in which order the services are deployed to their hosts and removed from others. */
 import { formatList } from '../../views/index.ts';
-import type { Call } from '../calls/calls.ts';
+import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from '../decisions/actions/removal.ts';
+import type { Call } from '../decisions/calls/calls.ts';
+import type { Placement } from '../decisions/placement/placement.ts';
+import { isStateful, type Site } from '../decisions/placement/sites.ts';
 import type { Service } from '../input/project.ts';
-import { isStateful, type Placement, type Site, type Situation } from '../placement.ts';
+import type { Situation } from '../input/situation.ts';
 import { type Action, removal, succession } from './action.ts';
 import { portChecks, replacementProbes, returnProbes } from './connections.ts';
 import { converge } from './convergence.ts';
 import { checkStartHook } from './hooks.ts';
-import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from './removal.ts';
 
 export function schedule(
   situation: Situation,

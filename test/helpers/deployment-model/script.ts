@@ -1,6 +1,6 @@
 /** Runs a deployment in the model, with the rounds of deploy/application.sh and a real planner. */
-import type { Plan } from '../../../src/deployment/examination.ts';
-import type { Request } from '../../../src/deployment/placement.ts';
+import type { Plan } from '../../../src/deployment/plans/plan.ts';
+import type { Request } from '../../../src/deployment/input/situation.ts';
 import type { Planner, Programs } from './programs.ts';
 import { hostSections, inputSections } from './report.ts';
 import { type Acquisition, Command, type Steps } from './steps/command.ts';

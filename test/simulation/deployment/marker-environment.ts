@@ -1,6 +1,6 @@
 /** Runs the histories of the marker test with a real planner, on the model of a workstation and its hosts. */
 import { posix } from 'node:path';
-import type { Request } from '../../../src/deployment/placement.ts';
+import type { Request } from '../../../src/deployment/input/situation.ts';
 import type { ComposeFile } from '../../helpers/deployment-model/compose-file.ts';
 import { startWithPlainCompose } from '../../helpers/deployment-model/compose.ts';
 import { isWithin } from '../../helpers/deployment-model/file-system.ts';

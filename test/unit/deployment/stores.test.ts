@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { planTask } from '../../../src/deployment/index.ts';
-import { isStoreImage } from '../../../src/deployment/stores/known-stores.ts';
+import { isStoreImage } from '../../../src/deployment/decisions/stores/known-stores.ts';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
 import { called, database, db, needs, on, plan, reportOf, requestOf, type Sample, volume } from './sample.ts';
 

@@ -1,5 +1,5 @@
 /** Turns a seed into the moment before a deployment: an application, its history on the hosts, one change and a command. */
-import type { Request } from '../../../../src/deployment/placement.ts';
+import type { Request } from '../../../../src/deployment/input/situation.ts';
 import { startWithPlainCompose } from '../../../helpers/deployment-model/compose.ts';
 import type { Programs } from '../../../helpers/deployment-model/programs.ts';
 import { deploy, type Outcome } from '../../../helpers/deployment-model/script.ts';

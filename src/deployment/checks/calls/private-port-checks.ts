@@ -1,0 +1,81 @@
+/** Checks that each private port is closed to other machines, and open to the services that need it. */
+import { formatList } from '../../../views/index.ts';
+import type { Call } from '../../decisions/calls/calls.ts';
+import { groundOfPath } from '../../decisions/calls/grounds.ts';
+import { mentionsOf, settingsTextOf } from '../../decisions/calls/mentions.ts';
+import { sharesNetwork } from '../../decisions/calls/networks.ts';
+import { pathsTo } from '../../decisions/calls/paths.ts';
+import { hasPrivatePort, hostsWithPrivateCalls } from '../../decisions/calls/private-calls.ts';
+import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
+import type { Site } from '../../decisions/placement/sites.ts';
+import { clusterPortsOf, needsPrivatePort } from '../../decisions/ports/cluster-ports.ts';
+import { publishedPortsOf } from '../../decisions/ports/declared-ports.ts';
+import { derivesPorts, formatClusterPorts } from '../../decisions/ports/port-labels.ts';
+import { findingsOf } from '../../decisions/severity.ts';
+import type { Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+
+export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
+  const instances = instancesOf(situation, placements);
+  for (const site of placements.flatMap(({ targets }) => targets)) checkPublished(situation, site);
+  if (situation.project.isExcerpt || situation.phase === 'preparation') return;
+  for (const { service, targets } of placements) {
+    for (const [callee] of targets.length > 0 ? instances : [])
+      if (callee !== undefined && callee.service !== service) checkSharedNetwork(situation, service, callee);
+  }
+}
+
+function checkPublished({ refusals }: Situation, site: Site): void {
+  const published = new Set(publishedPortsOf(site.service).map(({ port }) => port));
+  const ports = clusterPortsOf(site);
+  const open = ports.find(({ port, isPrivate }) => isPrivate && published.has(port));
+  if (open === undefined) return;
+  const value = formatClusterPorts(
+    ports.map(({ port, isPrivate }) => ({ port, isPrivate: isPrivate && !published.has(port) })),
+  );
+  refusals.push(
+    `Port ${open.port} of ${site.service.name} is private, but "ports" opens it to other machines. Remove that entry, publish it only on 127.0.0.1, or make it an ordinary port:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
+  );
+}
+
+function checkSharedNetwork(situation: Situation, caller: Service, site: Site): void {
+  const { service: callee } = site;
+  const dependency = caller.dependencies.find(({ name }) => name === callee.name);
+  const mentions = mentionsOf(settingsTextOf(caller), callee.name);
+  const isPermitted =
+    /^(?:host|none|container:.*)$/.test(caller.definition.network_mode ?? '') ||
+    sharesNetwork(caller, callee, situation.project.services);
+  const ports = mentions.flatMap(({ port }) => port ?? []);
+  if (isPermitted || (dependency === undefined && mentions.length === 0) || !needsPrivatePort(site, ports)) return;
+  // A shared `env_file` gives a variable to services that never use it. In a file that was written for one host,
+  // `depends_on` without a shared network only orders the start.
+  const isNeeded = dependency?.isRequired === true && (mentions.length > 0 || !derivesPorts(site));
+  const network = Object.keys(callee.definition.networks ?? {})[0] ?? 'default';
+  const alternative = isNeeded ? ', or write "required: false" in depends_on if nothing calls it' : ' if it calls it';
+  (isNeeded ? findingsOf(situation, 'declared') : situation.warnings).push(
+    `${caller.name} cannot reach the private port of ${callee.name}, because they share no network. Add this entry to the networks of ${caller.name}${alternative}:\n  - ${network}`,
+  );
+}
+
+/** An older agent opens no private port, and its containers cannot call one. */
+export function checkCapabilities(situation: Situation, placements: readonly Placement[]): void {
+  const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts === undefined);
+  if (old.length === 0) return;
+  situation.refusals.push(
+    `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster:\n  ${situation.workstation.hostCommand} upgrade ${old.map(({ name }) => name).join(' ')}`,
+  );
+}
+
+/** Calls within one host need no private port, so only the hosts that call each other count. */
+export function checkKernels(situation: Situation, placements: readonly Placement[], calls: readonly Call[]): void {
+  for (const path of pathsTo(situation, placements, hasPrivatePort)) {
+    for (const { name } of [path.from, path.to[0]!.host].filter((host) => host.supportsPrivatePorts === false)) {
+      findingsOf(situation, groundOfPath(path, calls)).push(
+        `The agent on ${name} has no rules for private ports, so calls between it and other hosts fail. The kernel forbids them in unprivileged LXC, for example. Use another host, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster. This command shows the cause:\n  ${situation.workstation.hostCommand} cli -host=${name} doctor`,
+      );
+    }
+  }
+}
+
+const ordinaryAdvice = ({ project }: Situation): string =>
+  project.block?.hasPrivatePorts ? 'write "ports: ordinary" in x-portolan' : 'remove "/private"';

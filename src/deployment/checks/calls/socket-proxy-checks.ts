@@ -1,0 +1,146 @@
+/** Finds the services that a proxy would lose, because it reads the Docker socket of another host. */
+import { methodOf } from '../../decisions/actions/method.ts';
+import { mentionsOf, settingsTextOf } from '../../decisions/calls/mentions.ts';
+import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
+import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
+import { findingsOf } from '../../decisions/severity.ts';
+import type { Container, Host } from '../../input/hosts.ts';
+import type { Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import { hasLabel, labelsOf, traefikAdvice } from './traefik-labels.ts';
+
+interface ProxyKind {
+  /** Matches the proxy's name, image or command. */
+  readonly program: RegExp;
+  readonly hasRoute: (service: Service) => boolean;
+}
+
+const traefik: ProxyKind = {
+  program: /traefik|--providers\.docker/i,
+  hasRoute: (service) => hasLabel(service, /^traefik\./) && labelsOf(service).get('traefik.enable') !== 'false',
+};
+const kinds: readonly ProxyKind[] = [
+  traefik,
+  { program: /caddy/i, hasRoute: (service) => hasLabel(service, /^caddy(?:_\d+)?(?:\.|$)/) },
+  {
+    program: /nginx-proxy(?!-companion)|docker-gen/i,
+    hasRoute: ({ definition: { environment } }) =>
+      Boolean(environment?.VIRTUAL_HOST ?? environment?.VIRTUAL_HOST_MULTIPORTS),
+  },
+];
+
+const hasSocket = ({ mounts }: Service | Container): boolean =>
+  mounts.some(({ source }) => /\/(?:docker|podman)\.sock$|^(?:\/var)?\/run\/?$/.test(source));
+
+export function checkSocketProxies(situation: Situation, placements: readonly Placement[]): void {
+  const instances = instancesOf(situation, placements).filter((sites) => sites.length > 0);
+  const isPlaced = (sites: readonly Site[]): boolean => placements.some(({ targets }) => targets === sites);
+  for (const kind of kinds) {
+    const proxies = proxiesOf(kind, instances);
+    for (const sites of instances.filter((each) => kind.hasRoute(each[0]!.service) && !proxies.includes(each))) {
+      const placement = placements.find(({ targets }) => targets === sites);
+      if (proxies.length === 0 && placement !== undefined) checkForeignProxy(situation, kind, placement);
+      else if (proxies.length > 0 && [sites, ...proxies].some(isPlaced)) checkOwnProxy(situation, kind, proxies, sites);
+    }
+  }
+}
+
+/** Whether the project or a host has a Traefik that reads the socket. It dials the container itself. */
+export function hasSocketTraefik(situation: Situation, { host }: Site): boolean {
+  const instances = [...situation.project.services.values()].map((service) => [{ service, host, containers: [] }]);
+  return (
+    proxiesOf(traefik, instances).length > 0 ||
+    situation.hosts.some(({ containers }) => containers.some((each) => isProxyContainer(traefik, each)))
+  );
+}
+
+const isProxyContainer = ({ program }: ProxyKind, container: Container): boolean =>
+  container.status === 'running' && hasSocket(container) && program.test(`${container.service} ${container.image}`);
+
+/** Another service may filter the socket for the proxy. One with an image of its own is known by its published ports. */
+function proxiesOf({ program }: ProxyKind, instances: readonly (readonly Site[])[]): readonly (readonly Site[])[] {
+  const withSocket = instances.map((sites) => sites[0]!.service).filter(hasSocket);
+  const usesSocket = (service: Service): boolean =>
+    withSocket.some(
+      ({ name }) =>
+        name === service.name ||
+        service.dependencies.some((each) => each.name === name) ||
+        mentionsOf(settingsTextOf(service), name).length > 0,
+    );
+  const isProxy = (service: Service): boolean => {
+    const { name, image, definition } = service;
+    if (program.test(JSON.stringify([name, image, definition.entrypoint, definition.command])))
+      return usesSocket(service) && (hasSocket(service) || definition.ports !== undefined);
+    return hasSocket(service) && (definition.ports ?? []).some(({ target }) => target === 80 || target === 443);
+  };
+  return instances.filter((sites) => isProxy(sites[0]!.service));
+}
+
+function checkOwnProxy(
+  situation: Situation,
+  kind: ProxyKind,
+  proxies: readonly (readonly Site[])[],
+  sites: readonly Site[],
+): void {
+  const { service } = sites[0]!;
+  const isApart = (from: readonly Site[]) => (site: Site) => !from.some(({ host }) => host === site.host);
+  const hasOwnRoute = (proxy: readonly Site[]): boolean =>
+    [...labelsOf(proxy[0]!.service)].some(
+      ([key, value]) => /server\.url$|reverse_proxy/i.test(key) && mentionsOf(value, service.name).length > 0,
+    );
+  if (proxies.some(hasOwnRoute)) return;
+  const proxy = proxies.find((each) => !each.some(isApart(sites))) ?? proxies[0]!;
+  const blind = proxy.filter(isApart(sites));
+  const { name } = proxy[0]!.service;
+  const isEnabled =
+    labelsOf(proxy[0]!.service).get('traefik.enable') === 'true' ||
+    [...situation.refusals, ...situation.warnings].some((text) => text.includes('traefik.enable: '));
+  const labels = kind === traefik ? traefikAdvice(sites[0]!, name, isEnabled) : '';
+  const remedy = `Give ${service.name} the same hosts:\n  ${hostsLine(proxy)}`;
+  if (blind.length > 0) {
+    // A proxy that also reads the catalog may get the route from there.
+    const readsCatalog = /consulcatalog/i.test(settingsTextOf(proxy[0]!.service));
+    findingsOf(situation, readsCatalog ? 'hint' : 'guess').push(
+      `${name} on ${hostNames(blind)} reads its routes from the Docker socket, so it has none to ${service.name} on ${hostNames(sites)}. ${remedy}${labels}`,
+    );
+  } else warnOfLocalRoutes(situation, kind, sites, (site) => !isApart(proxy)(site));
+}
+
+/** A proxy of another project is known only by its container. */
+function checkForeignProxy(situation: Situation, kind: ProxyKind, { service, targets, leaving }: Placement): void {
+  const proxyOn = ({ containers }: Host): Container | undefined =>
+    containers.find((each) => each.project !== situation.project.name && isProxyContainer(kind, each));
+  const isSeen = ({ host }: Site): boolean => proxyOn(host) !== undefined;
+  const left = leaving.filter(isSeen);
+  if (left[0] !== undefined && !targets.some(isSeen)) {
+    const { host } = left[0];
+    findingsOf(situation, 'guess').push(
+      `${proxyOn(host)!.name} on ${host.name} reads its routes from the Docker socket, so it would lose the one to ${service.name}. Keep ${service.name} there:\n  ${hostsLine(left)}`,
+    );
+  } else if (situation.hosts.some(proxyOn)) warnOfLocalRoutes(situation, kind, targets, isSeen);
+}
+
+/** Such a proxy knows neither the other hosts' replicas nor the agent's checks. */
+function warnOfLocalRoutes(
+  situation: Situation,
+  kind: ProxyKind,
+  sites: readonly Site[],
+  isSeen: (site: Site) => boolean,
+): void {
+  const { name, definition } = sites[0]!.service;
+  const unseen = sites.filter((site) => !isSeen(site));
+  if (unseen.some(({ containers }) => containers.length === 0)) {
+    situation.warnings.push(
+      `The proxy reads its routes from the Docker socket of its own host, so it sends no requests to ${name} on ${hostNames(unseen)}.`,
+    );
+  }
+  const startsUnchecked = (site: Site): boolean =>
+    site.host.images.has(site.service.image) &&
+    site.containers.some(({ isOutdated, health }) => isOutdated && health === undefined) &&
+    methodOf(situation, site) === 'overlap';
+  if (kind === traefik && definition.healthcheck === undefined && sites.filter(isSeen).some(startsUnchecked)) {
+    situation.warnings.push(
+      `Traefik reads the Docker socket, so it sends requests to a new container of ${name} before that is ready. Give ${name} a "healthcheck".`,
+    );
+  }
+}

@@ -1,0 +1,83 @@
+/** Refuses a plan that would separate a service from its data. `--confirm-volumes` turns each refusal into a warning. */
+import { changesOf } from '../../decisions/data/changes.ts';
+import { dependsOnFiles } from '../../decisions/data/contents.ts';
+import { isMountedBy, otherPlaceOf, stateOf } from '../../decisions/data/places.ts';
+import type { Placement } from '../../decisions/placement/placement.ts';
+import { roleLine } from '../../input/block.ts';
+import type { Situation } from '../../input/situation.ts';
+import { splitsOf, surplusInstance } from './instances.ts';
+import { arrivalAdvice, type Loss, lossOf } from './losses.ts';
+
+const formatLoss = ({ text, remedy }: Loss): string => `${text} ${remedy}`;
+
+export function guardData(situation: Situation, placement: Placement, all: readonly Placement[]): void {
+  const { request, refusals, warnings } = situation;
+  const isConfirmed = request.confirmedVolumes.includes(placement.service.name);
+  const changes = changesOf(situation, placement);
+  // A refusal must name all that a confirmation would allow, so it waits for the lists of files.
+  if (situation.phase === 'preparation' && situation.workstation.listsContents && changes.some(dependsOnFiles)) return;
+  const losses = changes.flatMap((change) => lossOf(situation, change) ?? []);
+  const refused = losses.filter(({ isRefused }) => isRefused);
+  const surplus = surplusInstance(situation, placement);
+  const splits = splitsOf(situation, placement, all);
+  const split = splits.find(({ isRefused }) => isRefused);
+  const refuse = (texts: readonly string[], causes: readonly Loss[]): void => {
+    refusals.push([...new Set(texts), confirmationAdvice(situation, placement, causes)].join('\n'));
+  };
+
+  if (isConfirmed || (surplus ?? refused[0] ?? split) === undefined) {
+    const findings = [...losses, ...remoteDataOf(situation, placement, true)];
+    warnings.push(
+      ...findings.map((each) => `${each.isRefused ? 'Allowed by --confirm-volumes: ' : ''}${formatLoss(each)}`),
+      ...(isConfirmed && findings.length > 0 ? [] : splits.map(({ text }) => text)),
+    );
+  } else if (surplus !== undefined) refuse([surplus], []);
+  else if (refused.length > 0)
+    refuse(
+      losses.map(formatLoss),
+      losses.filter(({ isRefused, arrival }) => isRefused || arrival === 'empty'),
+    );
+  else {
+    // A copy is no remedy for two instances that keep running.
+    const isMove = placement.targets.length === 1 && placement.sites.every(({ containers }) => containers.length === 0);
+    const remote = isMove && !splits.some(({ isShared }) => isShared) ? remoteDataOf(situation, placement, false) : [];
+    refuse([split!.text, ...remote.map(formatLoss)], remote);
+  }
+}
+
+/**
+ * Returns the data that another host has for a new mount, unless a container moves away from it.
+ * @param startsNow Whether the service starts before the user can copy the data.
+ */
+function remoteDataOf(situation: Situation, placement: Placement, startsNow: boolean): readonly Loss[] {
+  const moves = changesOf(situation, placement).filter(({ host, successor }) => host !== successor.host);
+  return placement.targets.flatMap((site) =>
+    site.service.mounts.flatMap((mount): Loss[] => {
+      const { host, service } = site;
+      const isCovered =
+        isMountedBy(site, mount.source) || moves.some((each) => each.next === mount && each.successor === site);
+      const from = isCovered ? undefined : otherPlaceOf(placement, site, mount);
+      if (from === undefined) return [];
+      const text = `${from.host.name} has data of ${service.name} in ${from.location}.`;
+      const remedy = arrivalAdvice(from, host, mount, startsNow);
+      return [{ text, remedy, isRefused: false, arrival: stateOf(host, mount) }];
+    }),
+  );
+}
+
+/** The option covers the whole service, so it is recommended only if none of its mounts would lose data. */
+function confirmationAdvice({ workstation }: Situation, { service }: Placement, losses: readonly Loss[]): string {
+  // The option also turns such a path into a copy.
+  const undecided = service.mounts.filter(
+    ({ isCopied, statedRole, localContent, holdsData }) =>
+      !isCopied &&
+      statedRole === undefined &&
+      (localContent === 'tracked' || (localContent !== undefined && !holdsData)),
+  );
+  const mayHaveArrived = losses.length > 0 && losses.every(({ arrival = 'empty' }) => arrival !== 'empty');
+  if (!mayHaveArrived)
+    return `If ${service.name} does not need that data, see the options in "${workstation.helpCommand}".`;
+  if (undecided.length > 0)
+    return `State the roles of the other paths first:\n  ${roleLine('data', ...undecided.map(({ relativePath }) => relativePath!))}`;
+  return `Once the new place has a current copy of the data, add --confirm-volumes=${service.name}`;
+}

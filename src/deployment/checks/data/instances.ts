@@ -1,0 +1,145 @@
+/** Finds the containers that would get separate data on several hosts, although the user expects them to share it. */
+import { formatList } from '../../../views/index.ts';
+import { isUnresolved } from '../../decisions/data/places.ts';
+import { type Placement, unknownHostsOf } from '../../decisions/placement/placement.ts';
+import { hostNames, hostsLine, isActive, isStateful, type Site, sitesOf } from '../../decisions/placement/sites.ts';
+import { declaresSeparateVolumes, settingsOf } from '../../decisions/placement/variables.ts';
+import { isError } from '../../decisions/severity.ts';
+import { isDataName, isSharedSource } from '../../input/data-names.ts';
+import { type ContainerMount, type Host, linkedPathOf } from '../../input/hosts.ts';
+import type { Mount, Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import { describeSecondCopy } from './second-copy.ts';
+
+const separateVolumesLine = 'labels: { SERVICE_SEPARATE_VOLUMES: "true" }';
+
+/** Matches a name that says that the contents can be made again. "Log" does not, because stores keep their data in logs. */
+const disposableName = /(?:^|[^a-z])(?:cache|caches|tmp|temp)(?:$|[^a-z])/i;
+const disposablePath = /^\/var\/(?:cache|log)(?:\/|$)/;
+
+interface Split {
+  readonly text: string;
+  readonly isRefused: boolean;
+  /** Whether it separates two services, and not the instances of one. */
+  readonly isShared?: boolean;
+}
+
+export function splitsOf(situation: Situation, placement: Placement, all: readonly Placement[]): readonly Split[] {
+  const separation = separateInstance(situation, placement);
+  const split = splitVolume(situation, placement, all);
+  const isRefused = isError(situation, 'declared');
+  return [
+    ...(separation === undefined
+      ? []
+      : [{ text: separation, isRefused: isRefused || maySplitData(situation, placement) }]),
+    ...(split === undefined ? [] : [{ text: split, isRefused, isShared: true }]),
+  ];
+}
+
+/**
+ * Whether a further instance could take writes that belong to existing data. It cannot if nothing calls the service, if
+ * the service already has separate instances, or if its volumes are empty or disposable.
+ */
+function maySplitData(situation: Situation, placement: Placement): boolean {
+  const { service, sites } = placement;
+  const isCalled = (site: Site): boolean =>
+    settingsOf(site).has('cluster_ports') || site.containers.some((each) => each.isRegistered);
+  if (service.definition.ports === undefined && service.definition.network_mode !== 'host' && !sites.some(isCalled))
+    return false;
+  if (sites.filter(isActive).length > 1) return false;
+  const holdsData = (mount: Mount | ContainerMount): boolean => mount.holdsData && !isDisposable(mount, service);
+  // The preparation has yet to measure the volumes. A directory is never measured.
+  const mayBeFilled = (host: Host, source: string): boolean =>
+    host.isMeasured || isDataName(source)
+      ? source.startsWith('/') || host.filledVolumes.has(source)
+      : situation.phase !== 'preparation';
+  const hasData = ({ host, containers }: Site): boolean =>
+    containers.length === 0
+      ? service.mounts.some((mount) => holdsData(mount) && host.filledVolumes.has(mount.source))
+      : containers.some(({ mounts }) => mounts.some((mount) => holdsData(mount) && mayBeFilled(host, mount.source)));
+  const hasOnlyDisposableMounts = service.mounts.some((each) => each.holdsData) && !service.mounts.some(holdsData);
+  return sites.some(hasData) || (!hasOnlyDisposableMounts && unknownHostsOf(situation, placement).length > 0);
+}
+
+function isDisposable({ source, target }: Mount | ContainerMount, { project }: Service): boolean {
+  const names = [source.replace(`${project}_`, ''), target].map((path) => path.split('/').at(-1)!);
+  return disposablePath.test(target) || names.some((name) => disposableName.test(name));
+}
+
+/** Explains an instance that is removed while the service has another one, which has its own data. */
+export function surplusInstance(situation: Situation, { service, targets, leaving }: Placement): string | undefined {
+  const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
+  const existing = targets.find(({ containers }) => containers.length > 0);
+  if (service.isJob || abandoned[0] === undefined || existing === undefined) return undefined;
+  return declaresSeparateVolumes(existing)
+    ? `${service.name} has a writable volume on ${hostNames(abandoned)}, whose data would not move to ${hostNames(targets)}. Copy what you need of it first.`
+    : describeSecondCopy(situation, existing, abandoned[0]);
+}
+
+function separateInstance(situation: Situation, placement: Placement): string | undefined {
+  const { service, sites, targets, leaving } = placement;
+  // A job has no instances that callers could confuse, and zero replicas state that the service is to be removed.
+  if (service.isJob || targets.length === 0) return undefined;
+  const named = service.mounts.filter(
+    ({ type, source, holdsData }) => (type === 'volume' || isDataName(source)) && holdsData,
+  );
+  const hasVolume = ({ host }: Site): boolean =>
+    named.some(
+      ({ source, statedRole }) => host.filledVolumes.has(source) || (statedRole && linkedPathOf(host, source)),
+    );
+  for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
+    const isNew = target.containers.length === 0;
+    const holders = sites.filter(
+      (site) => site !== target && (site.containers.length > 0 || (isNew && hasVolume(site))),
+    );
+    const others = holders.length > 0 ? holders : targets.filter((site) => site !== target);
+    if (declaresSeparateVolumes(target) && !others.some((site) => leaving.includes(site))) continue;
+    if (others.length > 0 && targets.length === 1 && !others.some(isActive)) {
+      return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. If it needs that data, copy it first, or deploy the service there.`;
+    }
+    if (others.length > 0) {
+      return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. Deploy it to one host. If each instance is meant to have its own data, declare that:\n  ${separateVolumesLine}`;
+    }
+    const unknown = isNew ? unknownHostsOf(situation, placement) : [];
+    if (unknown.length > 0) {
+      return `${service.name} has a writable volume, and its data may be on ${formatList(unknown.map(({ name }) => name))}, which cannot be examined.`;
+    }
+  }
+  return undefined;
+}
+
+/** A volume or a directory has the same name on each host, but not the same contents. */
+function splitVolume(
+  situation: Situation,
+  { service, targets }: Placement,
+  all: readonly Placement[],
+): string | undefined {
+  const volumes = service.mounts.filter((mount) => mount.source !== '' && !isUnresolved(mount));
+  // A job's container has exited, so it is not active.
+  const added = targets.filter((site) => site.containers.length === 0 && !declaresSeparateVolumes(site));
+  for (const other of situation.project.services.values()) {
+    const shared = volumes.find((own) =>
+      other.mounts.some(({ source, holdsData }) => isSharedSource(source, own.source) && (holdsData || own.holdsData)),
+    );
+    if (other === service || shared === undefined) continue;
+    const otherSites =
+      all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
+    const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
+    if (apart.length === 0 || otherSites.length === 0) continue;
+    // If both are new, only the later one is told to move, because the two remedies would undo each other.
+    const isOtherRefused = otherSites.some(
+      (site) =>
+        site.containers.length === 0 &&
+        !declaresSeparateVolumes(site) &&
+        !targets.some(({ host }) => host === site.host),
+    );
+    if (shared.data !== undefined && isOtherRefused && !isFirstUser(all, other, shared)) continue;
+    return `${service.name} on ${hostNames(apart)} would not see the files that ${other.name} has on ${hostNames(otherSites)} in ${shared.type === 'volume' ? 'the volume ' : ''}${shared.data === undefined ? shared.source : shared.relativePath}. Give both the same hosts:\n  ${hostsLine(otherSites)}`;
+  }
+  return undefined;
+}
+
+const isFirstUser = (all: readonly Placement[], user: Service, { source }: Mount): boolean =>
+  all.find(
+    ({ service, targets }) => targets.length > 0 && service.mounts.some((each) => isSharedSource(each.source, source)),
+  )?.service === user;

@@ -1,0 +1,156 @@
+/** Decides whether a changed mount hides files that only a host has, and how the user can keep them. */
+import { formatList, shellQuote } from '../../../views/index.ts';
+import { type Change, leavesOwnData } from '../../decisions/data/changes.ts';
+import { type ComparedChange, contentsOf, dependsOnFiles } from '../../decisions/data/contents.ts';
+import { isAbsentFile, locationOf, type Place, stateOf } from '../../decisions/data/places.ts';
+import { statedRoleOf } from '../../decisions/paths/relative-paths.ts';
+import { hostsLine, isActive } from '../../decisions/placement/sites.ts';
+import { roleLine } from '../../input/block.ts';
+import type { Contents } from '../../input/contents.ts';
+import type { Host } from '../../input/hosts.ts';
+import type { Mount } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import { copyAdvice } from './copy-commands.ts';
+
+export interface Loss {
+  readonly text: string;
+  readonly remedy: string;
+  readonly isRefused: boolean;
+  /** Whether the new place has data, which may be the user's copy. */
+  readonly arrival?: ReturnType<typeof stateOf>;
+}
+
+export function lossOf(situation: Situation, change: Change): Loss | undefined {
+  if (!dependsOnFiles(change)) return requestedLoss(situation, change);
+  const contents = contentsOf(situation, change);
+  if (contents === undefined) return situation.phase === 'preparation' ? undefined : unexaminedLoss(situation, change);
+  if (contents[0].names.length === 0) return undefined;
+  return change.next.isCopied ? lossByCopy(situation, change, ...contents) : lossByRelocation(change, ...contents);
+}
+
+function describe({ host, container, old, next, successor, isSamePath }: Change): string {
+  const path = isSamePath ? ` (${next!.relativePath})` : '';
+  const present = `${container.service} on ${host.name} keeps ${old.target}${path} in ${old.isAnonymous ? 'the anonymous volume ' : ''}${old.location}`;
+  if (successor.host !== host && !next?.isCopied) return `${present}, which would not move to ${successor.host.name}.`;
+  const subject = container.service === successor.service.name ? '' : `${successor.service.name} `;
+  if (next === undefined) return `${present}, and ${subject}would no longer mount it.`;
+  const source = next.isCopied ? `a copy of ${next.relativePath}` : locationOf(host, next) || 'an empty volume';
+  return `${present}, and ${subject}would get ${source} instead.`;
+}
+
+/** The file has another mount, another host or another name for the service. */
+function requestedLoss({ request }: Situation, change: Change): Loss | undefined {
+  const { host, old, next, successor, isSamePath } = change;
+  const { service } = successor;
+  const isMove = successor.host !== host;
+  if (!old.holdsData && (!isMove || next?.hasDriver)) return undefined;
+  const text = describe(change);
+  const isRefused = leavesOwnData(change);
+  if (isSamePath && (!isMove || next!.isCopied))
+    return { text, isRefused, remedy: roleAdvice({ ...change, next: next! }) };
+
+  const keep = isMove
+    ? `To keep the service there, write:\n  ${hostsLine([{ ...successor, host }])}`
+    : `To keep the data where it is, mount it again${old.isAnonymous ? ' as an external volume' : ''}.`;
+  if (old.isAnonymous && isRefused && !next?.source) {
+    const remedy = `To take it along, mount a named volume at that path. The next plan then has the command that copies it. ${keep}`;
+    return { text, isRefused, remedy };
+  }
+  if (next === undefined || next.isCopied || next.source === '') return { text, isRefused, remedy: keep };
+  const arrival = stateOf(successor.host, next);
+  // Two hosts may share the storage of a driver or of an absolute path, which a copy would overwrite with itself.
+  if (next.hasDriver || next.writtenSource !== undefined)
+    return {
+      text,
+      isRefused,
+      arrival,
+      remedy: `Copy the files first, unless the new place has them.${isRefused ? ` ${keep}` : ''}`,
+    };
+  const startsNow = !isRefused || request.confirmedVolumes.includes(service.name);
+  const advice = arrivalAdvice({ host, location: old.location }, successor.host, next, startsNow);
+  return { text, isRefused, arrival, remedy: startsNow ? advice : `${advice}\n${keep}` };
+}
+
+/**
+ * Says what a mount holds on a host, and how its data gets there.
+ * @param startsNow Whether the service starts before the user can copy the data.
+ */
+export function arrivalAdvice(from: Place, host: Host, mount: Mount, startsNow: boolean): string {
+  const name = mount.relativePath ?? mount.source;
+  const state = stateOf(host, mount);
+  // A later copy would undo the writes that follow a correct move.
+  if (state === 'filled' && startsNow) return `The new container gets the data that ${name} has on ${host.name}.`;
+  const text = {
+    empty: `${name} starts empty on ${host.name}.`,
+    unknown: `${name} may start empty on ${host.name}.`,
+    filled: `${name} already has data on ${host.name}, which needs a new copy only if it is outdated.`,
+  }[state];
+  const options = { isFile: mount.isFile === true || isAbsentFile(mount), mayBeFilled: startsNow || state !== 'empty' };
+  return `${text} ${copyAdvice(from, { host, location: locationOf(host, mount) }, options)}`;
+}
+
+function roleAdvice({ old, next }: ComparedChange): string {
+  return next.section === undefined
+    ? `To keep the host's files, state the role of the path:\n  ${roleLine('data', next.relativePath!)}`
+    : `To keep the host's file, give its path:\n  file: ${old.location}`;
+}
+
+function unexaminedLoss({ workstation }: Situation, change: ComparedChange): Loss {
+  const { old, next } = change;
+  const cause = workstation.listsContents ? 'They could not be listed.' : 'A newer cluster.sh would compare them.';
+  return {
+    text: `${describe(change)} It may lose files that only the host has. ${cause}`,
+    // The two paths may be one directory, so no command is safe.
+    remedy: next.isCopied ? roleAdvice(change) : `To keep the present files, write ${old.location} in the file.`,
+    isRefused: leavesOwnData(change) && workstation.listsContents,
+  };
+}
+
+function lossByCopy(situation: Situation, change: ComparedChange, before: Contents, after: Contents): Loss | undefined {
+  const { host, old, next } = change;
+  const isStated = statedRoleOf(situation, next) === 'copy';
+  const delivered = new Set(isStated && next.isFile ? ['.'] : after.names);
+  const hidden = before.names.filter((name) => !delivered.has(name));
+  if (hidden.length === 0) {
+    const text = `${describe(change)} Your files supersede the host's files of the same names.`;
+    return isStated ? undefined : { text, remedy: roleAdvice(change), isRefused: false };
+  }
+  const names = formatList(hidden.sort().map((name) => (name === '.' ? 'its content' : shellQuote(name.slice(2)))));
+  return {
+    text: `${describe(change)} Only the host has ${names}.`,
+    remedy: `${roleAdvice(change)}\nFor a copy, first add those files to yours, or move them out of ${old.location} on ${host.name}.`,
+    isRefused: true,
+  };
+}
+
+/** The same path stands for another directory, as after a move of Docker's directory. */
+function lossByRelocation(change: ComparedChange, before: Contents, after: Contents): Loss | undefined {
+  const { host, container, old, next, successor } = change;
+  const isSameHost = successor.host === host;
+  if (isSameHost && before.identity === after.identity) return undefined;
+  const isEqual = before.fingerprint === after.fingerprint;
+  if (isEqual && !(old.holdsData && isActive({ ...successor, containers: [container] }))) return undefined;
+
+  const docker = `docker -H ssh://${host.name}`;
+  const refuse = (reason: string, remedy: string): Loss => ({
+    text: `${describe(change)} ${reason}`,
+    remedy,
+    isRefused: true,
+  });
+  if (isEqual) {
+    return refuse(
+      'Both have the same files, but the container can still write.',
+      `Stop it, and deploy again:\n  ${docker} stop ${container.name}`,
+    );
+  }
+  const reason = after.names.length === 0 ? 'The new place is empty.' : 'The files in the two places differ.';
+  if (isSameHost && old.source !== next.source && next.statedRole === undefined)
+    return refuse(reason, roleAdvice(change));
+  const to = { host: successor.host, location: locationOf(successor.host, next) };
+  const copy = copyAdvice({ host, location: old.location }, to, { isFile: before.names[0] === '.', mayBeFilled: true });
+  if (after.names.length === 0 || !isSameHost) return refuse(reason, copy);
+  return refuse(
+    reason,
+    `If the container has been running without its data, as after "mv", remove it with "${docker} rm -f ${container.name}". Otherwise, the new place is outdated. ${copy}`,
+  );
+}

@@ -1,0 +1,86 @@
+/** Checks the stated roles of relative paths, and warns where a role has an effect that the user may not expect. */
+import { formatFullList, shellQuote } from '../../../views/index.ts';
+import { locationOf } from '../../decisions/data/places.ts';
+import { projectPathOf } from '../../decisions/paths/relative-paths.ts';
+import type { Placement } from '../../decisions/placement/placement.ts';
+import type { Site } from '../../decisions/placement/sites.ts';
+import { blockKey, roleLine } from '../../input/block.ts';
+import { agentImageOf } from '../../input/hosts.ts';
+import type { Mount, Ownership } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+
+/** The project must still have the mounts as they are written. */
+export function checkStatedRoles({ request, workstation, project, refusals, warnings }: Situation): void {
+  const stated = project.block?.paths;
+  if (stated === undefined || stated.size === 0 || request.removal === 'application') return;
+  if (!workstation.listsContents) refusals.push(`${blockKey}.paths needs a newer cluster.sh. Update the clone.`);
+  const mounts = [...project.services.values()]
+    .flatMap((service) => service.mounts)
+    .filter((each) => each.relativePath);
+  const unused = new Set(project.isExcerpt ? [] : stated.keys());
+  for (const mount of mounts) {
+    const path = projectPathOf(workstation, mount);
+    unused.delete(path);
+    if (mount.key === undefined || stated.get(path) !== 'data') continue;
+    refusals.push(
+      `${path} has the role "data", but the file of a config or a secret is always a copy. Give ${mount.key} its absolute path on the host, or mount ${path} under "volumes".`,
+    );
+  }
+  for (const path of unused) {
+    warnings.push(
+      `The role of ${path} in ${blockKey}.paths has no effect, because no active service mounts exactly that path.`,
+    );
+  }
+}
+
+/** Returns the paths without a stated role that have a certain kind of mount. */
+function unstatedPathsOf(placements: readonly Placement[], matches: (mount: Mount) => boolean | undefined): string[] {
+  const mounts = placements.flatMap(({ service, targets }) => (targets.length > 0 ? service.mounts : []));
+  return [...new Set(mounts.filter((each) => !each.statedRole && matches(each)).map((each) => each.relativePath!))];
+}
+
+/** @returns the sentence with which the last line names these paths. */
+export function warnOfUndeliveredContent({ warnings }: Situation, placements: readonly Placement[]): readonly string[] {
+  const paths = unstatedPathsOf(placements, ({ localContent, isCopied }) => localContent !== undefined && !isCopied);
+  for (const path of paths) {
+    warnings.push(
+      `${path} is data on its host, so your edits of it are not deployed. State its role, as "data" to keep it so, or as "copy" to deploy your files read-only:\n  ${roleLine('data', path)}`,
+    );
+  }
+  return paths.length > 0 ? [`The local content of ${formatFullList(paths)} was not deployed.`] : [];
+}
+
+export function warnOfReadOnlyDirectories({ warnings }: Situation, placements: readonly Placement[]): void {
+  for (const path of unstatedPathsOf(placements, ({ wasWritable, isFile }) => wasWritable && !isFile)) {
+    warnings.push(
+      `${path} is mounted for writing, but is a read-only copy, because Git tracks its files. State its role, as "data" if a service writes there, or else as "copy":\n  ${roleLine('data', path)}`,
+    );
+  }
+}
+
+/** Docker Desktop hides the owner of a path, so the same file works there. */
+export function warnOfUnwritableData({ warnings }: Situation, { service, targets }: Placement): void {
+  for (const site of targets) {
+    const { host } = site;
+    const user = service.definition.user || (host.images.get(service.image)?.user ?? '');
+    for (const mount of service.mounts.filter(({ holdsData, source }) => holdsData && !host.volumes.has(source))) {
+      const ownership = mount.data?.ownership;
+      if (ownership === undefined || canWrite(site, user, ownership)) continue;
+      const { mode, uid, gid } = ownership;
+      // Only the service's own image knows the number of a name.
+      const isNumeric = /^[\d:]+$/.test(user);
+      const image = isNumeric ? agentImageOf(host) : service.image;
+      warnings.push(
+        `${mount.relativePath} is created on ${host.name} with the owner ${uid}:${gid} and the mode ${mode.toString(8)}, so ${service.name}, which runs as ${user}, ${isNumeric || uid === 0 ? 'cannot' : 'may be unable to'} write to it. Once it exists, this changes its owner:\n  docker -H ssh://${host.name} run --rm -u 0 -v ${shellQuote(`${locationOf(host, mount)}:/data`)} --entrypoint chown ${shellQuote(image)} -R ${shellQuote(user)} /data`,
+      );
+    }
+  }
+}
+
+function canWrite({ service }: Site, user: string, { mode, uid, gid }: Ownership): boolean {
+  const [name = '', group] = user.split(':').map((each) => (each === 'root' ? '0' : each));
+  if (name === '' || name === '0') return true;
+  if (name === String(uid)) return (mode & 0o200) !== 0;
+  const isInGroup = [group, ...(service.definition.group_add ?? [])].map(String).includes(String(gid));
+  return (mode & (isInGroup ? 0o020 : 0o002)) !== 0;
+}

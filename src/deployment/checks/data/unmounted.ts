@@ -1,0 +1,76 @@
+/** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
+import { formatList } from '../../../views/index.ts';
+import { dataLocationOf, isMountedBy, isNamedVolume, locationOf, stateOf } from '../../decisions/data/places.ts';
+import { isCopy } from '../../decisions/paths/copies.ts';
+import type { Placement } from '../../decisions/placement/placement.ts';
+import type { Site } from '../../decisions/placement/sites.ts';
+import { roleLine } from '../../input/block.ts';
+import { isDataName, overlap, pathWithin } from '../../input/data-names.ts';
+import type { Mount } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+
+export function warnOfUnmountedData(situation: Situation, { service, targets }: Placement): void {
+  for (const site of targets) {
+    const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
+    for (const mount of service.mounts) {
+      const texts = [dataBehindCopy(site, mount)];
+      if (!current.has(mount.target)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
+      situation.warnings.push(...texts.filter((text) => text !== undefined));
+    }
+  }
+}
+
+/** A new mount within another one covers what that has there. */
+function coveredPart({ service, host, containers }: Site, mount: Mount): string | undefined {
+  const [outer] = containers
+    .flatMap(({ mounts }) => mounts.filter(({ target }) => pathWithin(target, mount.target) !== undefined))
+    .sort((a, b) => b.target.length - a.target.length);
+  if (outer === undefined || isCopy(outer)) return undefined;
+  const part = pathWithin(outer.target, mount.target)!;
+  if (!mount.isCopied && [outer.location, `${outer.location}/${part}`].includes(locationOf(host, mount)))
+    return undefined;
+  return `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`;
+}
+
+/** The data outlives its containers, as after `remove`. */
+function dataBehindCopy({ service, host, containers }: Site, mount: Mount): string | undefined {
+  const { isCopied, dataName, relativePath, target } = mount;
+  const location = isCopied && dataName !== undefined ? dataLocationOf(host, dataName) : undefined;
+  const isKnown = containers.some(({ mounts }) =>
+    mounts.some((each) => each.location === location || (each.target === target && isCopy(each))),
+  );
+  if (location === undefined || isKnown) return undefined;
+  return `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. To mount those, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
+}
+
+/** A path has another name after its Compose file has moved, and a restore may have omitted the project's name. */
+function dataUnderOtherName({ project }: Situation, { host }: Site, mount: Mount): string | undefined {
+  if (stateOf(host, mount) !== 'empty') return undefined;
+  if (isNamedVolume(mount)) {
+    const key = mount.source.replace(`${project.name}_`, '');
+    if (key === mount.source || !host.volumes.has(key) || isMountedBy(host, key)) return undefined;
+    return `${mount.source} starts empty on ${host.name}, which also has the unused volume ${key}. A backup or a restore needs the full name, ${mount.source}.`;
+  }
+  const used = [...project.services.values()].flatMap(({ mounts }) =>
+    mounts.map((each) => each.dataName ?? each.source),
+  );
+  const unused = host.allData.filter((name) => !used.some((each) => overlap(each, name)) && !isMountedBy(host, name));
+  if (unused.length === 0) return undefined;
+  return `${mount.relativePath} is new on ${host.name}, which has data of ${project.name} that the file does not mount: ${formatList(unused.map((name) => `${host.dataRoot}/${name}`))}. If you have renamed the path or moved the Compose file, move that data to ${locationOf(host, mount)}.`;
+}
+
+/** Only its container may show where the data of a relative path is, so a deployment after a removal may not find it. */
+export function warnOfRemainingPaths({ warnings }: Situation, { service, leaving }: Placement): void {
+  for (const { host, containers } of service.replicas === 0 ? leaving : []) {
+    const mounts = containers.flatMap(({ directory, mounts: all }) => all.map((mount) => ({ ...mount, directory })));
+    for (const { source, location, target, directory } of mounts.filter((each) => !isCopy(each))) {
+      const part = isDataName(source) ? source.split('/').slice(2).join('/') : pathWithin(directory, location);
+      const path = service.mounts.find((each) => each.target === target)?.relativePath ?? (part && `./${part}`);
+      const isFoundAgain = !location.startsWith('/') || location === `${host.copies?.root}/${source}`;
+      if (path === undefined || isFoundAgain) continue;
+      warnings.push(
+        `The data of ${path} stays in ${location} on ${host.name}. If a later plan shows another place, write that path in the file.`,
+      );
+    }
+  }
+}

@@ -1,0 +1,77 @@
+/** Finds the containers that an interrupted deployment has left, and the steps that return to a consistent state. */
+import type { Container } from '../../input/hosts.ts';
+import { restartPolicyOf } from '../../input/project.ts';
+import { isProven } from '../../input/verdicts.ts';
+import type { Step } from '../../script/step.ts';
+import { isStateful, type Site } from '../placement/sites.ts';
+import { startsFirst } from './method.ts';
+
+export interface Recovery {
+  readonly steps: readonly Step[];
+  /** The containers that remain after the steps. */
+  readonly containers: readonly Container[];
+}
+
+export const namesOf = (containers: readonly Container[]): string[] => containers.map(({ name }) => name);
+
+export const trialNameOf = ({ service }: Site): string => `${service.project}-${service.name}-trial`;
+
+export const trialsOf = (site: Site): readonly Container[] =>
+  site.host.containers.filter(({ name, isOneOff }) => isOneOff && name === trialNameOf(site));
+
+/** Marks a container with data that was stopped for a successor. deploy/application/steps.sh has the same suffix. */
+const asideSuffix = '-previous';
+export const asideNameOf = (name: string): string => name + asideSuffix;
+const isAside = ({ service }: Site, { name }: Container): boolean =>
+  name.endsWith(asideSuffix) && name !== service.definition.container_name;
+
+export function recover(site: Site): Recovery {
+  const { host, service, containers } = site;
+  const trials = trialsOf(site);
+  const hasAside = containers.some((each) => isAside(site, each));
+  const kept = containers.length > service.replicas || hasAside ? select(site) : containers;
+  const discarded = [...trials, ...containers.filter((each) => !kept.includes(each))];
+  const steps: Step[] = [];
+  if (discarded.length > 0) steps.push(['remove', host.name, ...namesOf(discarded)]);
+
+  // The previous version serves again first, so that it also serves if the new one is still broken.
+  const wasStopped = hasAside || trials.length > 0 || (discarded.length > 0 && !isStateful(site) && !service.isJob);
+  const resumed = kept.filter(({ status, isDrained }) =>
+    status === 'exited' ? wasStopped : status === 'running' && isDrained,
+  );
+
+  const remaining = kept.map((container) => {
+    // Compose gives a replacement its final name after it has removed the previous container.
+    const wasAside = isAside(site, container);
+    const name = wasAside ? container.name.slice(0, -asideSuffix.length) : container.name.replace(/^[0-9a-f]{12}_/, '');
+    const restartsAlways = wasAside && restartPolicyOf(service) === 'always';
+    if (restartsAlways) steps.push(['set_restart', host.name, container.name, 'always']);
+    const isRenamed = name !== container.name && !kept.some((other) => other.name === name);
+    if (isRenamed) steps.push(['rename', host.name, container.name, name]);
+    return {
+      ...container,
+      ...(isRenamed && { name }),
+      ...(restartsAlways && { restartPolicy: 'always' }),
+      ...(resumed.includes(container) && { status: 'running', isServing: true }),
+    };
+  });
+  const resumedNames = namesOf(remaining.filter((_, index) => resumed.includes(kept[index]!)));
+  if (resumedNames.length > 0) steps.push(['resume', host.name, ...resumedNames]);
+  return { steps, containers: remaining };
+}
+
+/** Selects the containers to keep if there are too many. */
+function select(site: Site): readonly Container[] {
+  const started = site.containers.filter(({ status }) => status !== 'created');
+  const aside = started.filter((each) => isAside(site, each));
+  if (aside.length > 0) {
+    const successors = started.filter(({ createdMs }) => createdMs > aside.at(-1)!.createdMs);
+    const hasSucceeded = successors.length > 0 && successors.every(isProven);
+    return hasSucceeded ? successors : aside;
+  }
+  if (isStateful(site) && !startsFirst(site))
+    return started.length > 0 ? started : site.containers.slice(0, site.service.replicas);
+  // A successor that Docker has restarted may be running only between two crashes.
+  const serving = started.filter((each) => (started[0]!.isServing ? each.isServing : isProven(each)));
+  return serving.length > 0 ? serving : started.slice(0, site.service.replicas);
+}

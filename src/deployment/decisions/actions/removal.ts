@@ -1,0 +1,56 @@
+/** Decides which containers must make way for a service, and in which order the others are removed. */
+import { type Container, isFixedPort } from '../../input/hosts.ts';
+import { isActive, isStateful, type Site } from '../placement/sites.ts';
+
+/** Returns the fixed host port or the name that a service needs and a container has, such as `the port 80/tcp`. */
+export function conflictOf({ service: { definition } }: Site, container: Container): string | undefined {
+  if (container.name === definition.container_name) return `the name ${container.name}`;
+  if (container.status !== 'running' && container.status !== 'restarting') return undefined;
+  const port = (definition.ports ?? [])
+    .filter(({ published }) => isFixedPort(published))
+    .map(({ published, protocol = 'tcp' }) => `${published}/${protocol}`)
+    .find((each) => container.hostPorts.includes(each));
+  return port && `the port ${port}`;
+}
+
+function sharesData({ service }: Site, { mounts }: Container): boolean {
+  return mounts.some(
+    (old) => old.holdsData && service.mounts.some(({ source, holdsData }) => holdsData && source === old.source),
+  );
+}
+
+export const isWorker = ({ containers }: Site): boolean =>
+  containers.every((each) => each.status === 'running' && (!each.isRegistered || each.mayBeWorker));
+
+/**
+ * Returns the leaving sites on the same host that must stop before a service starts. A new service may be one of them
+ * under another name, so that includes a store with the same volume, and a worker, which may be a scheduler.
+ */
+export function predecessorsOf(site: Site, leaving: readonly Site[]): readonly Site[] {
+  const mayBeRenamed = (other: Site): boolean =>
+    !site.service.isJob &&
+    other.service.replicas === 0 &&
+    ((site.containers.length === 0 && isWorker(other) && !isStateful(other)) ||
+      (!isActive(site) && other.containers.some((each) => sharesData(site, each))));
+  return leaving.filter(
+    (other) =>
+      other.host === site.host &&
+      (mayBeRenamed(other) || other.containers.some((each) => conflictOf(site, each) !== undefined)),
+  );
+}
+
+/** Whether a predecessor can be kept until its successor works. Its name must be free, and its data may have changed. */
+export function canReturnTo(predecessor: Site, site: Site): boolean {
+  return predecessor.containers.every(
+    (each) => each.name !== site.service.definition.container_name && !sharesData(site, each),
+  );
+}
+
+/**
+ * Callers are removed before what they call. The dependencies of a service that has left the file are unknown, so stores
+ * come last.
+ * @param sites In the order of `depends_on`.
+ */
+export function inRemovalOrder(sites: readonly Site[]): readonly Site[] {
+  return sites.toReversed().sort((a, b) => Number(isStateful(a)) - Number(isStateful(b)));
+}

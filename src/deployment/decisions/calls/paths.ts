@@ -1,0 +1,32 @@
+/** Lists the pairs of hosts between which calls are possible, whatever the Compose file mentions. */
+import { groupBy } from '../../../views/index.ts';
+import type { Host } from '../../input/hosts.ts';
+import type { Situation } from '../../input/situation.ts';
+import { instancesOf, type Placement } from '../placement/placement.ts';
+import type { Site } from '../placement/sites.ts';
+import { sharesNetwork } from './networks.ts';
+
+export interface Path {
+  readonly from: Host;
+  /** The services on that host. */
+  readonly callers: readonly Site[];
+  /** The services of one other host that share a network with a service on the first one. */
+  readonly to: readonly Site[];
+}
+
+export function pathsTo(
+  situation: Situation,
+  placements: readonly Placement[],
+  isCallee: (site: Site) => boolean,
+): readonly Path[] {
+  const sites = instancesOf(situation, placements).flat();
+  const callees = sites.filter(isCallee);
+  return [...groupBy(sites, ({ host }) => host.name).values()].flatMap((callers) => {
+    const from = callers[0]!.host;
+    const reachable = callees.filter(
+      ({ host, service }) =>
+        host !== from && callers.some((caller) => sharesNetwork(caller.service, service, situation.project.services)),
+    );
+    return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, callers, to }));
+  });
+}

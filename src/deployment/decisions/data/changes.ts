@@ -1,0 +1,132 @@
+/**
+ * Compares what each container mounts now with what its successor will mount, by host and whole path. It reads only the
+ * resulting mounts, so it also notices a mistake in the rules that have chosen them.
+ */
+import { isDataMount } from '../../../base/lib/index.ts';
+import { overlap } from '../../input/data-names.ts';
+import type { Container, ContainerMount, Host } from '../../input/hosts.ts';
+import { repositoryOf } from '../../input/images.ts';
+import type { Mount, Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import { isFailing } from '../../input/verdicts.ts';
+import { isCopy } from '../paths/copies.ts';
+import { endsLike, isResolvedTo } from '../paths/relative-paths.ts';
+import type { Placement } from '../placement/placement.ts';
+import { isActive, isStateful, type Site } from '../placement/sites.ts';
+import { isUnresolved, locationOf } from './places.ts';
+
+/** A mount that a container has, and that its successor will not have. */
+export interface Change {
+  readonly host: Host;
+  readonly container: Container;
+  readonly old: ContainerMount;
+  readonly successor: Site;
+  /** What the successor gets instead, unless that comes from its image. */
+  readonly next: Mount | undefined;
+  /** Whether the file has the same relative path as before, so that the user has not asked for other files. */
+  readonly isSamePath: boolean;
+}
+
+export function changesOf(situation: Situation, { service, targets, leaving }: Placement): readonly Change[] {
+  const replacements = targets.flatMap((site) => compare(site, site).filter((each) => !isKept(situation, each)));
+  const added = targets.filter(({ containers }) => containers.length === 0);
+  const renames = added.flatMap((site) => renamesOf(situation, site));
+  const successor = service.isJob ? undefined : (added[0] ?? targets[0]);
+  const moves = leaving.flatMap((site) =>
+    (successor === undefined ? [] : compare(site, successor)).filter(
+      ({ old, next, isSamePath }) =>
+        (old.holdsData && isActive(site)) ||
+        (added.length > 0 && (isSamePath || old.isAnonymous || next?.source === old.source)),
+    ),
+  );
+  return [...replacements, ...renames, ...moves];
+}
+
+/**
+ * Whether a service gives up a place to which it writes. A rename is only a guess, and a service that the file has made
+ * stateless may move.
+ */
+export function leavesOwnData({ host, container, old, successor }: Change): boolean {
+  if (!old.holdsData || container.service !== successor.service.name) return false;
+  const site = { ...successor, host, containers: [container] };
+  return host === successor.host || (isStateful(site) && (isActive(site) || isStateful(successor)));
+}
+
+/** The workstation has the files of a copy, and a socket or a device holds none. */
+const mayHoldFiles = (mount: ContainerMount): boolean =>
+  mount.holdsData ||
+  (mount.location !== '' && !isCopy(mount) && isDataMount({ Type: 'bind', Source: mount.location, RW: true }));
+
+function compare({ host, containers }: Pick<Site, 'host' | 'containers'>, successor: Site): readonly Change[] {
+  const { mounts } = successor.service;
+  return containers.flatMap((container) =>
+    container.mounts.filter(mayHoldFiles).map((old) => {
+      const isSame = (mount: Mount): boolean => isSamePath(host, container, old, mount);
+      const next = mounts.find(({ target }) => target === old.target) ?? mounts.find(isSame);
+      return { host, container, old, successor, next, isSamePath: next !== undefined && isSame(next) };
+    }),
+  );
+}
+
+function isSamePath({ dataLinks }: Host, container: Container, old: ContainerMount, next: Mount): boolean {
+  const { relativePath, dataName, source, data } = next;
+  if (relativePath === undefined || (isUnresolved(next) && !next.isCopied)) return false;
+  if ([dataName, data?.template ?? source].includes(old.source) || isResolvedTo(container, relativePath, old.source))
+    return true;
+  // A deployed container has got any other path from the file.
+  const mayBeResolved = !container.isDeployed || [...dataLinks.values()].some((path) => overlap(path, old.source));
+  return mayBeResolved && next.target === old.target && endsLike(old.source, relativePath);
+}
+
+/** A new service may have run under a name that has left the file. */
+function renamesOf({ project }: Situation, site: Site): readonly Change[] {
+  const { host, service } = site;
+  const containers = host.containers.filter(
+    (each) =>
+      each.project === project.name && !each.isOneOff && (project.services.get(each.service)?.replicas ?? 0) === 0,
+  );
+  const hasSameImage = ({ image }: Container): boolean => repositoryOf(image) === repositoryOf(service.image);
+  return compare({ host, containers }, site).filter(
+    (change) =>
+      !isMountedAgain(change) && (change.isSamePath || (change.old.holdsData && hasSameImage(change.container))),
+  );
+}
+
+function isMountedAgain({ host, old, next, successor }: Change): boolean {
+  const trimmed = (path: string): string => path.replace(/\/$/, '');
+  // An absolute path is the user's own choice between two directories of Docker.
+  const isSame = (mount: Mount): boolean =>
+    mount.data === undefined
+      ? trimmed(mount.source) === trimmed(old.source)
+      : locationOf(host, mount) === trimmed(old.location);
+  return (next?.target === old.target ? [next] : successor.service.mounts).some(
+    (each) => !each.isCopied && isSame(each),
+  );
+}
+
+function isKept({ phase, workstation }: Situation, change: Change): boolean {
+  const { host, old, next, successor } = change;
+  const { service, containers } = successor;
+  // checkRelativePaths reports a path of the workstation.
+  if (isMountedAgain(change) || (next !== undefined && isUnresolved(next) && !next.isCopied)) return true;
+  if (!old.isAnonymous) return false;
+  // A working program may write its first file when it stops, as Redis does.
+  const isEmpty = host.isMeasured ? !host.filledVolumes.has(old.source) : phase === 'preparation';
+  if (isEmpty && containers.every((each) => isFailing(each, workstation))) return true;
+  // Compose passes an anonymous volume on if the service or its image declares one. tmpfs states that it is not needed.
+  if (next !== undefined) return next.source === '';
+  // The image is unknown before the pull, after which the comparison is repeated.
+  const imageVolumes = mayBeBorrowed(old, service, host) ? undefined : host.images.get(service.image)?.volumes;
+  return imageVolumes?.some((path) => path.replace(/\/$/, '') === old.target) ?? true;
+}
+
+/** Returns whether `volumes_from` may provide a mount. It is then checked with the service that owns it. */
+function mayBeBorrowed({ source }: ContainerMount, { project, definition }: Service, { containers }: Host): boolean {
+  return (definition.volumes_from ?? []).some((entry) => {
+    const [owner] = entry.split(':');
+    // The mounts of a container outside Compose are unknown.
+    if (owner === 'container') return true;
+    const owners = containers.filter((each) => each.project === project && each.service === owner);
+    return owners.length === 0 || owners.some(({ mounts }) => mounts.some((mount) => mount.source === source));
+  });
+}

@@ -1,0 +1,62 @@
+/** Says where the files of a mount are, and what is known about them. */
+import { type Host, linkedPathOf } from '../../input/hosts.ts';
+import type { Mount } from '../../input/project.ts';
+import type { Placement } from '../placement/placement.ts';
+import type { Site } from '../placement/sites.ts';
+import { declaresSeparateVolumes } from '../placement/variables.ts';
+
+/** Matches the names for which the user probably expects a file, whereas Docker creates a directory. */
+const fileName =
+  /\.(?:cfg|cnf|conf|crt|db|env|h?json|ini|key|php|pem|sh|sql|sqlite3?|toml|txt|xml|ya?ml)$|\/Caddyfile$/;
+
+export interface Place {
+  readonly host: Host;
+  /** The name of a volume, or a whole path. */
+  readonly location: string;
+}
+
+/** Returns what Docker mounts on a host. It does not apply to a copy, whose path depends on its digest. */
+export function locationOf({ dataRoot }: Host, { source, data, writtenSource }: Mount): string {
+  return data === undefined ? (writtenSource ?? source) : `${dataRoot}/${source}`;
+}
+
+export const isNamedVolume = ({ type, source }: Mount): boolean => type === 'volume' && source !== '';
+
+/** Whether the source is still a path of the workstation. */
+export const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =>
+  relativePath !== undefined && data === undefined && existing === undefined;
+
+/** Only its name shows what a path is that the workstation does not have. */
+export const isAbsentFile = ({ isAbsent, source }: Mount): boolean => isAbsent === true && fileName.test(source);
+
+export const isMountedBy = ({ containers }: Pick<Site, 'containers'>, source: string): boolean =>
+  containers.some(({ mounts }) => mounts.some((each) => each.source === source));
+
+/** A volume that a container mounts is not measured, and counts as filled. */
+export function stateOf(host: Host, mount: Mount): 'filled' | 'empty' | 'unknown' {
+  const { source, data, existing, hasDriver } = mount;
+  if (existing !== undefined || host.dataLinks.has(source)) return 'filled';
+  const isMeasured = data !== undefined || (isNamedVolume(mount) && host.isMeasured && !hasDriver);
+  if (isMeasured) return host.filledVolumes.has(source) ? 'filled' : 'empty';
+  if (isMountedBy(host, source)) return 'filled';
+  return isNamedVolume(mount) && !hasDriver && !host.volumes.has(source) ? 'empty' : 'unknown';
+}
+
+/** Returns where another host has the data of a mount. A host that the service leaves comes first. */
+export function otherPlaceOf({ sites, targets, leaving }: Placement, target: Site, mount: Mount): Place | undefined {
+  if (mount.hasDriver || !(isNamedVolume(mount) || mount.data || mount.existing)) return undefined;
+  const isOwnInstance = (site: Site): boolean => targets.includes(site) && declaresSeparateVolumes(site);
+  for (const { host } of [...leaving, ...sites].filter((each) => each !== target && !isOwnInstance(each))) {
+    if (isNamedVolume(mount) && stateOf(host, mount) === 'filled') return { host, location: mount.source };
+    const location = mount.dataName === undefined ? undefined : dataLocationOf(host, mount.dataName);
+    // After a move of Docker's directory, a container still has the former path.
+    const mounted = host.containers.flatMap(({ mounts }) => mounts).find(({ source }) => source === mount.dataName);
+    if (location !== undefined) return { host, location: mounted?.location ?? location };
+  }
+  return undefined;
+}
+
+/** Returns where a host has files for a relative path. */
+export function dataLocationOf(host: Host, dataName: string): string | undefined {
+  return host.filledVolumes.has(dataName) ? `${host.dataRoot}/${dataName}` : linkedPathOf(host, dataName);
+}

@@ -1,0 +1,99 @@
+/** Chooses the image of each reference, and the hosts that pull or build it. */
+import type { Host } from '../../input/hosts.ts';
+import { isImageId } from '../../input/images.ts';
+import type { Situation } from '../../input/situation.ts';
+import type { Placement } from '../placement/placement.ts';
+import type { Site } from '../placement/sites.ts';
+import { choosesImagesOnce } from '../severity.ts';
+import { keepsItsImage } from '../stores/recognition.ts';
+import { type Acquisition, acquisitionOf, type Holding, presentImageOf } from './policy.ts';
+import { type Source, sourcesOf } from './sources.ts';
+
+/** A store, and the ID of the image that it keeps. */
+interface KeptImage {
+  readonly site: Site;
+  readonly id: string;
+}
+
+export interface Choice extends Source {
+  readonly acquisition: Acquisition;
+  /** The hosts that pull or build. */
+  readonly acquirers: readonly Host[];
+  /** If there are any, the acquisition only shows whether a newer image exists. */
+  readonly kept: readonly KeptImage[];
+  /** The image that all hosts get. It is undefined until it has been pulled or built. */
+  readonly chosen: Holding | undefined;
+}
+
+export function choicesOf(situation: Situation, placements: readonly Placement[]): readonly Choice[] {
+  return sourcesOf(situation, placements).flatMap((source): Choice | readonly Choice[] => {
+    const acquisition = acquisitionOf(situation, source);
+    const stores = keepingStoresOf(situation, source);
+    const kept = keptImagesOf(source, stores);
+    if (kept[0] !== undefined) {
+      const { host } = kept[0].site;
+      const image = host.initialImages.get(kept[0].id) ?? host.initialImages.get(source.service.image);
+      const inquiry = acquisition === 'pull' ? 'try_pull' : acquisition;
+      return { ...source, acquisition: inquiry, acquirers: [host], kept, chosen: image && { host, image } };
+    }
+    if (acquisition === 'none') {
+      return independentPartsOf(situation, source, stores).map((part) => {
+        const chosen = presentImageOf({ ...part, sites: stores }) ?? presentImageOf(part) ?? presentImageOf(source);
+        return { ...part, acquisition, acquirers: [], kept, chosen };
+      });
+    }
+    // A registry is usually closer to the hosts than the workstation, through which a copy passes.
+    const acquirers = acquisition === 'pull' ? source.hosts : [source.sites[0]!.host];
+    const image = acquirers[0]!.obtainedImages.get(source.service.image);
+    const chosen = image === undefined ? presentImageOf(source) : { host: acquirers[0]!, image };
+    return { ...source, acquisition, acquirers, kept, chosen };
+  });
+}
+
+/**
+ * The user has not asked for another image, so only the replicas of a service must agree, and the services of one build. A
+ * store keeps what its host has. The services that share its image get that now, or the next deployment would replace them.
+ */
+function independentPartsOf({ project }: Situation, source: Source, keepingStores: readonly Site[]): readonly Source[] {
+  const { service, sites } = source;
+  const hasOwnImage = (site: Site): boolean =>
+    site.containers.length > 0 && site.host.initialImages.has(service.image) && keepsItsImage(project, site);
+  const hosts = source.hosts.filter((host) => !sites.some((site) => site.host === host && hasOwnImage(site)));
+  if (service.definition.build !== undefined || keepingStores.length > 0) return [{ ...source, hosts }];
+  let parts: (readonly Site[])[] = [];
+  for (const site of sites) {
+    const related = parts.filter((part) =>
+      part.some((each) => each.host === site.host || each.service === site.service),
+    );
+    parts = [...parts.filter((part) => !related.includes(part)), [...related.flat(), site]];
+  }
+  return parts.map((part) => ({
+    service,
+    sites: part,
+    hosts: hosts.filter((host) => part.some((site) => site.host === host)),
+  }));
+}
+
+/** Returns the stores that keep an image once they have run it. */
+function keepingStoresOf(situation: Situation, { service, sites }: Source): readonly Site[] {
+  const { request, project } = situation;
+  const { build, pull_policy: policy } = service.definition;
+  const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
+  const isFixed = service.image.includes('@') || isImageId(service.image);
+  if (!choosesImagesOnce(situation) || policy !== undefined || isRequested || isFixed) return [];
+  return sites.filter((site) => keepsItsImage(project, site));
+}
+
+function keptImagesOf({ service }: Source, stores: readonly Site[]): readonly KeptImage[] {
+  const isRemoved = stores.every(({ containers }) => containers.length === 0);
+  const kept = stores.flatMap((site) => {
+    const { host, containers } = site;
+    // The data outlives `remove`, and still needs the version that has written it.
+    const hasData = isRemoved && site.service.mounts.some(({ source }) => host.volumes.has(source));
+    const id = hasData
+      ? host.initialImages.get(service.image)?.id
+      : containers.find(({ image }) => image === service.image)?.imageId;
+    return id === undefined ? [] : { site, id };
+  });
+  return kept.filter(({ site }, index) => kept.findIndex((other) => other.site.host === site.host) === index);
+}

@@ -1,0 +1,145 @@
+/** Decides whether an image is pulled, built or used as it is. A stated policy pulls what `docker compose up` would pull. */
+import type { Host } from '../../input/hosts.ts';
+import { type Image, isImageId, repositoryOf } from '../../input/images.ts';
+import type { Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import type { ImageStepKind } from '../../script/step.ts';
+import { sitesOf } from '../placement/sites.ts';
+import { choosesImagesOnce } from '../severity.ts';
+import { storeEvidenceOf, withInitialImage } from '../stores/recognition.ts';
+import type { Source } from './sources.ts';
+
+export type Acquisition = ImageStepKind | 'none';
+
+/** An image, and a host that has it. */
+export interface Holding {
+  readonly host: Host;
+  readonly image: Image;
+}
+
+/** The units of a policy such as `every_12h`, in ms. */
+const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+
+/** Returns the image that had this name before any pull or build. It prefers a host that runs the service, and then the newest image. */
+export function presentImageOf({ service, sites }: Source): Holding | undefined {
+  const platform = service.definition.platform?.replace('x86_64', 'amd64').replace('aarch64', 'arm64');
+  const runs = ({ host }: Holding): number =>
+    Number(sites.some((site) => site.host === host && site.containers.length > 0));
+  return sites
+    .flatMap(({ host }) => {
+      const image = host.initialImages.get(service.image);
+      return image !== undefined && (platform?.includes(image.platform.split('/')[1]!) ?? true) ? { host, image } : [];
+    })
+    .sort((a, b) => runs(b) - runs(a) || b.image.createdMs - a.image.createdMs)[0];
+}
+
+export function acquisitionOf(situation: Situation, source: Source): Acquisition {
+  const { request, workstation } = situation;
+  const { service } = source;
+  const { image: name, build, pull_policy: stated } = service.definition;
+  if (!workstation.hasCurrentScript) return acquisitionOfEarlierScript(service);
+  if (isImageId(service.image)) return 'none';
+  const canBuild = build !== undefined && request.builds !== false;
+  if (canBuild && request.builds === true) return 'build';
+
+  const present = presentImageOf(source)?.image;
+  const policy = request.pull ?? stated;
+  const isBuiltByDefault = canBuild && (stated === undefined || isBuiltDespitePolicy(situation, source));
+  if (name === undefined || policy === 'build')
+    return canBuild && (isBuiltByDefault || policy === 'build' || present === undefined) ? 'build' : 'none';
+
+  // A build stands in for a failed pull only if the service's images do not come from a registry.
+  const mustPull = choosesImagesOnce(situation) && (build === undefined || comesFromRegistry(source));
+  if (present === undefined) {
+    if (policy === 'never') return canBuild ? 'build' : 'none';
+    if (canBuild && !(mustPull && isBuiltByDefault)) return 'pull_or_build';
+    return policy === undefined && !mustPull ? 'try_pull' : 'pull';
+  }
+
+  const isDue = policy === undefined || (workstation.nowMs ?? 0) - present.taggedMs >= intervalMsOf(policy, service);
+  if (isBuiltByDefault && !mustPull) {
+    if (choosesImagesOnce(situation) && laterTagOf(situation, source) !== undefined) return 'none';
+    if (isDue) return 'pull_or_build';
+    return comesFromRegistry(source) ? 'none' : 'build';
+  }
+  if (!isDue) return 'none';
+  if (policy !== undefined) return mustPull || build === undefined ? 'pull' : 'try_pull';
+  if (name.includes('@') || (build !== undefined && !comesFromRegistry(source))) return 'none';
+  return mustPull ? 'pull' : 'try_pull';
+}
+
+/**
+ * Files have a policy such as `never` beside `build` to keep Compose from pulling an image that is in no registry. The
+ * user releases the source if the project has built the running image under this name.
+ */
+function isBuiltDespitePolicy(situation: Situation, source: Source): boolean {
+  const { request, project } = situation;
+  const { image, definition } = source.service;
+  const isPulled = definition.image !== undefined && [definition.pull_policy, request.pull].includes('always');
+  if (choosesImagesOnce(situation) || isPulled) return false;
+  // Without the project's label, an earlier tag cannot be recognized.
+  const isOwnBuild = ({ localBuild: build }: Image): boolean =>
+    build !== undefined &&
+    (build.project === undefined ? !isBuiltWithTag(source.service) : build.project === project.name);
+  const present = presentImageOf(source)?.image;
+  if (present === undefined || !isOwnBuild(present) || laterTagOf(situation, source) !== undefined) return false;
+  const users = [...project.services.values()].filter((each) => each.image === image);
+  const sites = users.flatMap((each) => sitesOf(situation, each));
+  // The containerd store can delete a running image when a build takes its name.
+  const runsOwnBuild = situation.hosts.some((host) =>
+    host.containers.some(
+      (each) =>
+        each.project === project.name &&
+        each.image === image &&
+        isOwnBuild(host.initialImages.get(each.imageId) ?? present),
+    ),
+  );
+  return runsOwnBuild && sites.every((site) => storeEvidenceOf(project, withInitialImage(site)) === undefined);
+}
+
+/** Returns the age at which a policy pulls an image again. */
+function intervalMsOf(policy: string, { definition }: Service): number {
+  if (policy === 'always') return -Infinity;
+  const duration = { daily: '1d', weekly: '1w', refresh: definition.pull_refresh_after }[policy] ?? policy;
+  const parts = [...duration.matchAll(/(\d+)([smhdw])/g)];
+  return parts.length === 0
+    ? Infinity
+    : parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitsMs[unit!]!, 0);
+}
+
+/** For a new tag, the running image shows how the service is released. */
+function comesFromRegistry(source: Source): boolean {
+  const { service, sites } = source;
+  const isNew = presentImageOf(source) === undefined;
+  return sites.some(({ host, containers }) => {
+    const related = containers.filter(({ image }) => repositoryOf(image) === repositoryOf(service.image));
+    const references = isNew ? related.map(({ imageId }) => imageId) : [service.image];
+    return references.some((each) => host.initialImages.get(each)?.isFromRegistry);
+  });
+}
+
+export const isBuiltWithTag = ({ image, definition }: Service): boolean =>
+  definition.build !== undefined && repositoryOf(image) !== image && !image.endsWith(':latest') && !isImageId(image);
+
+/** Returns a tag that the project has built after this one. It shows that the file has returned to an earlier version. */
+export function laterTagOf({ project }: Situation, { service, sites }: Source): string | undefined {
+  if (!isBuiltWithTag(service)) return undefined;
+  const isInFile = (tag: string): boolean =>
+    [...project.services.values()].some(({ image }) => image.endsWith(tag) || `${image}:latest`.endsWith(tag));
+  for (const { host } of sites) {
+    const own = host.initialImages.get(service.image);
+    const later = [...host.builtImages.values()]
+      .filter(({ id, taggedMs, tags }) => own && id !== own.id && taggedMs > own.taggedMs && !tags.some(isInFile))
+      .flatMap(({ tags }) => tags)
+      .find((tag) => repositoryOf(service.image).endsWith(repositoryOf(tag)));
+    if (later !== undefined) return later;
+  }
+  return undefined;
+}
+
+/** Such a script does not report what a host has, and leaves the policy to `docker compose pull`. */
+function acquisitionOfEarlierScript({ definition: { image, build, pull_policy: policy } }: Service): ImageStepKind {
+  if (build === undefined) return policy === undefined ? 'try_pull' : 'pull';
+  if (image === undefined || policy === 'build' || policy === 'never') return 'build';
+  return policy === 'always' ? 'pull' : 'pull_or_build';
+}

@@ -1,0 +1,69 @@
+/** Decides which files of the workstation are copied, and where a host keeps them. */
+import { groupBy } from '../../../views/index.ts';
+import type { ContainerMount, Host } from '../../input/hosts.ts';
+import type { Mount } from '../../input/project.ts';
+import { type Report, ReportError } from '../../input/report.ts';
+import type { Situation } from '../../input/situation.ts';
+import type { Placement } from '../placement/placement.ts';
+import type { Site } from '../placement/sites.ts';
+
+/** The directory of the copies, within that of Docker's data. deploy/application/files.sh has the same name. */
+const directoryName = 'portolan-files';
+
+/** A file or a directory of the workstation. */
+interface Copy {
+  readonly digest: string;
+  readonly bytes: number;
+}
+
+/** The keys are the paths on the workstation. */
+export type Copies = ReadonlyMap<string, Copy>;
+
+export const copiedMountsOf = (sites: readonly Site[]): readonly Mount[] =>
+  sites.flatMap(({ service }) => service.mounts).filter(({ isCopied }) => isCopied);
+
+/** The report refers to a path by its index in this list, because a heading cannot hold every path. */
+export function copiedSourcesOf(placements: readonly Placement[]): readonly Mount[] {
+  const mounts = copiedMountsOf(placements.flatMap(({ targets }) => targets));
+  return [...groupBy(mounts, ({ source }) => source).values()].map((all) => all[0]!);
+}
+
+export const isCopy = ({ source }: ContainerMount): boolean => source.includes(`/${directoryName}/`);
+
+/**
+ * A copy that differs only by a umask stays as it is deployed. A new copy gets the modes of Git if that tracks it, and
+ * otherwise the workstation's.
+ */
+export function readCopies(report: Report, situation: Situation, placements: readonly Placement[]): Copies {
+  const { request, project, hosts, warnings } = situation;
+  const mounted = new Set(hosts.flatMap((host) => mountedCopiesOf(host, project.name)));
+  return new Map(
+    copiedSourcesOf(placements).map(({ source, relativePath }, index) => {
+      const [, own = '', bytes, state, ...variants] = report.find('file', String(index))?.words ?? [];
+      if (![own, ...variants].every((each) => /^[0-9a-f]{32}$/.test(each)))
+        throw new ReportError('The report lacks the digest of a file.');
+      const preferred = state === 'tracked' ? variants[0]! : own;
+      const accepted = state === 'tracked' && request.forcesRecreation ? [preferred] : [preferred, own, ...variants];
+      const digest = accepted.find((each) => mounted.has(each)) ?? preferred;
+      if (variants.indexOf(digest) > variants.indexOf(own)) {
+        warnings.push(
+          `The copy of ${relativePath} keeps its modes, with which fewer users can read it than here. To apply yours, roll its service out with --force-recreate.`,
+        );
+      }
+      return [source, { digest, bytes: Number(bytes) }];
+    }),
+  );
+}
+
+export const copyDirectoryOf = ({ copies }: Host, project: string): string =>
+  `${copies!.root}/${directoryName}/${project}`;
+
+export const copyPathOf = (host: Host, project: string, { digest }: Copy): string =>
+  `${copyDirectoryOf(host, project)}/${digest}`;
+
+/** Returns the names of the project's copies that a container mounts. */
+export function mountedCopiesOf({ containers }: Host, project: string): readonly string[] {
+  return containers
+    .flatMap(({ mounts }) => mounts)
+    .flatMap(({ source }) => source.split(`/${directoryName}/${project}/`)[1] ?? []);
+}

@@ -1,0 +1,152 @@
+/** Derives the labels that give a service its cluster ports. They depend only on that service and its image. */
+import {
+  clusterPortsMax,
+  isTrue,
+  type PortOrigin,
+  shortValueLengthMax,
+  workerLabel,
+} from '../../../host/registrator/index.ts';
+import type { Site } from '../placement/sites.ts';
+import { allVariablesAt, settingsOf, variablesAt } from '../placement/variables.ts';
+import { declaredPortsOf, filePortsOf, publishedPortsOf } from './declared-ports.ts';
+
+export interface ClusterPort {
+  readonly port: number;
+  readonly isPrivate: boolean;
+}
+
+interface Range {
+  readonly first: number;
+  readonly last: number;
+  readonly isPrivate: boolean;
+}
+
+type Variable = ReturnType<typeof variablesAt>[number];
+
+/** Matches the keys of the checks that connect to a service's port. */
+const portCheckKey = /^check_(?:\d+_)?(?:tcp|http|https|grpc)$/;
+const isPortCheck = ({ key, value }: Variable): boolean => portCheckKey.test(key) && isTrue(value);
+
+export function appliesTo({ scope }: Variable, port: number): boolean {
+  if (scope.kind === 'range') return port >= scope.from && port <= scope.to;
+  return scope.kind === 'all' || (scope.port === String(port) && scope.protocol !== 'udp');
+}
+
+/** Whether the ports are left to the derivation. What the user has written wins, even an empty label. */
+export function derivesPorts(site: Site): boolean {
+  const { block, definition, networks, isJob } = site.service;
+  if (block === undefined || isJob || (definition.network_mode ?? 'bridge') !== 'bridge') return false;
+  if (networks.length > 0 && networks.every(({ driver = 'bridge' }) => driver !== 'bridge')) return false;
+  const settings = settingsOf(site);
+  // A further port would give a suffix to the name under which a published port is registered.
+  const hasOwnRegistration =
+    publishedPortsOf(site.service).length > 0 && ['name', 'id', 'port'].some((key) => settings.has(key));
+  return (
+    !hasOwnRegistration &&
+    !isTrue(settings.get('internal') ?? '') &&
+    !allVariablesAt(site).some((each) => each.scope.kind === 'all' && (each.key === 'cluster_ports' || ignores(each)))
+  );
+}
+
+const ignores = ({ key, value, dotted }: Variable): boolean =>
+  key === 'ignore' && value !== '' && (!dotted || isTrue(value));
+
+/**
+ * Whether the user has shown that the service accepts connections. An exposed port does not show it, because a scheduler
+ * often has the image and the settings of a web server.
+ */
+export function isServer(site: Site): boolean {
+  return (
+    site.service.definition.ports !== undefined ||
+    settingsOf(site).has('cluster_ports') ||
+    variablesAt(site).some(isPortCheck)
+  );
+}
+
+/** Returns the ports of the derived label, and the unpublished ones that exceed its limits. */
+export function derivedPortsOf(site: Site): { listed: readonly ClusterPort[]; omitted: readonly number[] } {
+  if (!derivesPorts(site)) return { listed: [], omitted: [] };
+  const exclusions = variablesAt(site).filter(ignores);
+  const isWanted = (port: number): boolean => !exclusions.some((each) => appliesTo(each, port));
+  const published = publishedPortsOf(site.service).filter(({ port }) => isWanted(port));
+  const publishedNumbers = new Set(published.map(({ port }) => port));
+  const unpublished = declaredPortsOf(site, 'tcp').filter((port) => isWanted(port) && !publishedNumbers.has(port));
+  // The label declares that a fixed host port with another number may be reused by another service. Such a port is
+  // registered anyway, so it is listed only if the service would otherwise have no label, and thus no short name.
+  const renumbered = new Set(published.flatMap(({ port, isRenumbered }) => (isRenumbered ? port : [])));
+  const candidates = [...unpublished, ...[...publishedNumbers].filter((port) => !renumbered.has(port))];
+  const listed = (candidates.length > 0 ? candidates : [...renumbered].slice(0, 1))
+    .slice(0, clusterPortsMax)
+    .map((port) => ({ port, isPrivate: site.service.block!.hasPrivatePorts && !publishedNumbers.has(port) }));
+  while (formatClusterPorts(listed).length > shortValueLengthMax) listed.pop();
+  return { listed, omitted: unpublished.slice(listed.length) };
+}
+
+/** Returns what the agent is told about the service's label. */
+export function portOriginAt(site: Site): PortOrigin {
+  if (derivedPortsOf(site).listed.length === 0) return 'own';
+  return site.service.block!.hasPrivatePorts ? 'private' : 'ordinary';
+}
+
+/** Compose finds no change if the user writes the label that was derived before, although the agent treats it differently. */
+export const hasChangedPortOrigin = (site: Site): boolean =>
+  site.containers.some(({ portOrigin = 'unstated' }) => portOrigin !== 'unstated' && portOrigin !== portOriginAt(site));
+
+export function portLabelsOf(site: Site): Readonly<Record<string, string>> {
+  const { listed } = derivedPortsOf(site);
+  if (listed.length === 0) return {};
+  return {
+    SERVICE_CLUSTER_PORTS: formatClusterPorts(listed),
+    ...checkExemptions(site, listed),
+    ...(!isServer(site) && { [workerLabel]: 'true' }),
+  };
+}
+
+/**
+ * A program need not listen on every exposed port, so these ports are exempt from `registrator.default_check`. The user's
+ * own check for all ports is meant for those in the file, or else for the image's lowest one.
+ */
+function checkExemptions(site: Site, listed: readonly ClusterPort[]): Readonly<Record<string, string>> {
+  const variables = variablesAt(site);
+  const published = new Set(publishedPortsOf(site.service).map(({ port }) => port));
+  const inFile = filePortsOf(site.service);
+  const checked = new Set(inFile.length > 0 ? inFile : [Math.min(...listed.map(({ port }) => port))]);
+  const general = variables.filter((each) => each.scope.kind === 'all' && isPortCheck(each));
+  const labels = [...new Set(['check_tcp', ...general.map(({ key }) => key)])].flatMap((key) => {
+    const isMeant = (port: number): boolean =>
+      variables.some(
+        (each) => each.key === key && appliesTo(each, port) && (checked.has(port) || !general.includes(each)),
+      );
+    const exempt = listed.filter(({ port }) => !published.has(port) && !isMeant(port));
+    const value = key.endsWith('_tcp') ? 'false' : '';
+    return rangesOf(exempt).map((range) => [`SERVICE_${formatRange(range)}_${key.toUpperCase()}`, value] as const);
+  });
+  return Object.fromEntries(labels);
+}
+
+/** Returns the port to which a check for all ports applies, if the image has others and the file does not choose. */
+export function guessedCheckPortOf(site: Site): number | undefined {
+  const ports = derivedPortsOf(site).listed.map(({ port }) => port);
+  const hasGeneralCheck = variablesAt(site).some((each) => each.scope.kind === 'all' && isPortCheck(each));
+  return hasGeneralCheck && ports.length > 1 && filePortsOf(site.service).length === 0 ? Math.min(...ports) : undefined;
+}
+
+function rangesOf(ports: readonly ClusterPort[]): readonly Range[] {
+  const ranges: Range[] = [];
+  for (const { port, isPrivate } of ports.toSorted((a, b) => a.port - b.port)) {
+    const previous = ranges.at(-1);
+    if (previous?.last === port - 1 && previous.isPrivate === isPrivate)
+      ranges[ranges.length - 1] = { ...previous, last: port };
+    else ranges.push({ first: port, last: port, isPrivate });
+  }
+  return ranges;
+}
+
+const formatRange = ({ first, last }: Range): string => (first === last ? String(first) : `${first}-${last}`);
+
+/** Returns a value of `SERVICE_CLUSTER_PORTS`. */
+export function formatClusterPorts(ports: readonly ClusterPort[]): string {
+  return rangesOf(ports)
+    .map((range) => `${formatRange(range)}${range.isPrivate ? '/private' : ''}`)
+    .join(',');
+}

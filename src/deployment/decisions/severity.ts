@@ -1,0 +1,33 @@
+/** Decides whether a finding stops a deployment or only warns. This is the only file that reads `--strict`. */
+import type { Situation } from '../input/situation.ts';
+
+/**
+ * What a finding rests on.
+ * - `declared`: The file cannot work as it is written.
+ * - `derivation`: A precaution that is part of the block `x-portolan`.
+ * - `guess`: The file may work, and may have worked before.
+ * - `hint`: The file probably works.
+ */
+export type Ground = 'declared' | 'derivation' | 'guess' | 'hint';
+
+/** Without `--strict`, `rollout` refuses only what could lose data. */
+export function isError(situation: Situation, ground: Ground): boolean {
+  if (ground === 'hint') return false;
+  if (situation.request.isStrict) return true;
+  if (situation.request.service !== undefined) return false;
+  return ground === 'declared' || (ground === 'derivation' && takesPrecautions(situation));
+}
+
+/** Whether the user has opted into the precautions of the ground `derivation`. */
+export const takesPrecautions = ({ request, project }: Situation): boolean =>
+  request.isStrict || project.block !== undefined;
+
+/** Whether all hosts get one image for a reference, a failed pull is an error, and a store keeps its image. */
+export const choosesImagesOnce = ({ request }: Situation): boolean => request.isStrict;
+
+/** Whether `order: stop-first` and the `retries` of a healthcheck count, although they can cost time or fail a release. */
+export const followsStatedLimits = ({ request }: Situation): boolean => request.isStrict;
+
+/** Returns the list to which a finding is added. */
+export const findingsOf = (situation: Situation, ground: Ground): string[] =>
+  isError(situation, ground) ? situation.refusals : situation.warnings;

@@ -1,0 +1,81 @@
+/** Tells a store, such as a database, from an application that has a volume for its uploads. */
+import type { Project, Service } from '../../input/project.ts';
+import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
+import { isStateful, type Site } from '../placement/sites.ts';
+import { calledPortsOf } from '../ports/cluster-ports.ts';
+import { declaredPortsOf } from '../ports/declared-ports.ts';
+import { isStoreImage, runsStoreServer, storePorts } from './known-stores.ts';
+
+const proxyName = /nginx|openresty|caddy|traefik|envoy|varnish|cloudflared|proxy|ingress/i;
+
+function isProxy({ name, definition: { image, command, entrypoint }, mounts }: Service): boolean {
+  const words = [name, image?.split('/').at(-1)?.split(':')[0], ...mounts.map(({ target }) => target)];
+  return proxyName.test(JSON.stringify([words, [entrypoint ?? [], command ?? []].flat()[0]]));
+}
+
+const needs = (caller: Service, { name }: Service): boolean =>
+  caller.dependencies.some((each) => each.name === name) || mentionsOf(settingsTextOf(caller), name).length > 0;
+
+const othersOf = ({ services }: Project, { image }: Service): readonly Service[] =>
+  [...services.values()].filter((each) => each.image !== image && !each.isJob);
+
+/** Others also need an application: its proxy and its workers. Unlike a store, it usually needs a service itself. */
+function clientOf(project: Project, service: Service): Service | undefined {
+  const others = othersOf(project, service);
+  if (isProxy(service) || others.some((each) => needs(service, each))) return undefined;
+  return others.find((each) => needs(each, service) && !isProxy(each));
+}
+
+/** A decision about an image must be the same before and after the pulls. */
+export function withInitialImage(site: Site): Site {
+  const { service, host, containers } = site;
+  const image = host.initialImages.get(containers[0]?.imageId ?? '') ?? host.initialImages.get(service.image);
+  return { ...site, host: { ...host, images: image ? new Map([[service.image, image]]) : host.images } };
+}
+
+const commandLineOf = ({ definition: { entrypoint, command } }: Service): string =>
+  [entrypoint ?? [], command ?? []].flat().map(String).join(' ');
+
+/** Returns what shows that a service is a store, as in `it has the port 5432`. A store's data must have one writer. */
+export function storeEvidenceOf(project: Project, site: Site): string | undefined {
+  const { service, containers } = site;
+  if (!isStateful(site) || service.isJob) return undefined;
+  const image = [service, ...containers].find((each) => isStoreImage(each.image))?.image;
+  if (image !== undefined) return `its image is ${image}`;
+  const ports = [...declaredPortsOf(site, 'tcp'), ...calledPortsOf(site)];
+  const port = ports.find((each) => storePorts.has(each));
+  // A service such as `proxy-db` is named after its client.
+  if (port !== undefined && !isProxy({ ...service, name: '' })) return `it has the port ${port}`;
+  if (runsStoreServer(commandLineOf(service))) return 'its command starts a database or a broker';
+  const client = clientOf(project, service);
+  return client && `${client.name} needs it, and it needs no other service`;
+}
+
+/**
+ * Whether a store keeps its image by default. That needs stronger evidence than {@link storeEvidenceOf}, because a wrong
+ * guess would withhold a release.
+ */
+export function keepsItsImage(project: Project, found: Site): boolean {
+  const { service } = found;
+  const site = withInitialImage(found);
+  if (!isStateful(site) || service.isJob || isProxy(service)) return false;
+  const hasStorePort = declaredPortsOf(site, 'tcp').some((port) => storePorts.has(port));
+  return hasStorePort ? othersOf(project, service).length > 0 : clientOf(project, service) !== undefined;
+}
+
+/** Whether the service's own command starts a store. A backup sidecar has a store's image, and with it its port. */
+export function runsStore(project: Project, site: Site): boolean {
+  const { service } = site;
+  if (storeEvidenceOf(project, site) === undefined) return false;
+  const commandLine = commandLineOf(service);
+  if (runsStoreServer(commandLine)) return true;
+  if (isBackupName(`${service.name} ${service.image}`)) return false;
+  // The entry points of the stores' images pass options on to their servers.
+  if (commandLine === '' || commandLine.startsWith('-')) return true;
+  const isClient = [...project.services.values()].some(
+    (each) => each !== service && !each.isJob && needs(service, each),
+  );
+  return !isClient && !isBackupName(commandLine);
+}
+
+export const isBackupName = (text: string): boolean => /backup|backrest|dump|restore/i.test(text);

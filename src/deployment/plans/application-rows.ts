@@ -1,0 +1,71 @@
+/** Describes where each service of an application runs, and where it should run but does not. */
+import { type ApplicationRow, applicationRowOf, containerStateOf, faultLabelOf } from '../../views/index.ts';
+import { isListed, isNamedHost, rankOf, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { namesIn } from '../input/block.ts';
+import type { Container } from '../input/hosts.ts';
+import { shortIdOf } from '../input/images.ts';
+import type { Service } from '../input/project.ts';
+import type { Situation } from '../input/situation.ts';
+import { isSameHost } from '../input/unknown-hosts.ts';
+
+export function rowsOf(situation: Situation, service: Service): readonly ApplicationRow[] {
+  const sites = sitesOf(situation, service).toSorted((a, b) => rankOf(a) - rankOf(b));
+  const existing = sites.flatMap((site) =>
+    site.host.containers
+      .filter((each) => each.project === service.project && each.service === service.name)
+      .map((container) => containerRow(situation, site, container)),
+  );
+  return [...existing, ...absentRows(situation, service, sites)];
+}
+
+function absentRows({ unknownHosts }: Situation, service: Service, sites: readonly Site[]): readonly ApplicationRow[] {
+  const row = (host: string | null, state: string, ...notes: string[]): ApplicationRow => ({
+    service: service.name,
+    host,
+    container: null,
+    image: service.image,
+    imageId: null,
+    state,
+    startedAt: null,
+    notes,
+  });
+  const exists = sites.some(({ containers }) => containers.length > 0);
+  // A job runs on one of its hosts.
+  if (service.replicas === 0 || (service.isJob && exists)) return [];
+  const names = [...new Set(namesIn(service.hosts))].slice(0, service.isJob ? 1 : undefined);
+  if (names.length === 0) return exists ? [] : [row(null, unknownHosts.length > 0 ? 'unknown' : 'missing')];
+  return names.flatMap((name) => {
+    const site = sites.find(({ host }) => isNamedHost(host, name));
+    if (site === undefined) {
+      const cause = unknownHosts.find((host) => isSameHost(host.name, name))?.cause ?? 'not in the file "hosts"';
+      return row(name, 'unknown', `the host is ${cause}`);
+    }
+    const count = service.replicas - site.containers.length;
+    const notes = service.replicas > 1 ? [`${count} of ${service.replicas} replicas`] : [];
+    return count > 0 ? row(site.host.name, 'missing', ...notes) : [];
+  });
+}
+
+/** Adds what the state leaves open, as between a stop and a failed start. */
+function verdictNote({ verdict }: Container): string | false {
+  const { state, fault, isBatchWorker } = verdict ?? {};
+  if (fault === 'start-failed' || fault === 'out-of-memory') return faultLabelOf(fault);
+  return fault === undefined && isBatchWorker === true && state === 'restarting' && 'between batches';
+}
+
+function containerRow({ project }: Situation, site: Site, container: Container): ApplicationRow {
+  const { service, host } = site;
+  const { restartCount: restarts, isOneOff, image } = container;
+  const isInFile = project.services.has(service.name);
+  const notes = [
+    verdictNote(container),
+    isOneOff && 'one-off',
+    !isOneOff && !isInFile && project.services.size > 0 && 'not in the active profiles of the file',
+    !isOneOff && service.hosts !== undefined && !isListed(site) && 'not one of its hosts',
+    !isOneOff && isInFile && image !== service.image && `the file has ${service.image}`,
+  ];
+  const inferred = containerStateOf({ ...container, isJob: service.isJob });
+  // Only the file shows that other services wait for this one to complete.
+  const state = inferred === 'completed' ? inferred : (container.verdict?.state ?? inferred);
+  return applicationRowOf(host.name, { ...container, state, restarts, imageId: shortIdOf(container.imageId) }, notes);
+}
