@@ -181,6 +181,39 @@ describe('the import graph', () => {
   });
 });
 
+describe('the planner', () => {
+  /** What each folder of src/deployment may import from the others. */
+  const stages: Readonly<Record<string, readonly string[]>> = {
+    script: [],
+    input: ['script'],
+    decisions: ['script', 'input'],
+    checks: ['script', 'input', 'decisions'],
+    steps: ['script', 'input', 'decisions'],
+    plans: ['script', 'input', 'decisions', 'checks', 'steps'],
+    'index.ts': ['script', 'input', 'plans'],
+  };
+  const edges = internal.filter(({ file, to }) => [file, to].every((path) => topFolderOf(path) === 'deployment'));
+
+  test('has only the known stages, and each imports only earlier ones', () => {
+    expect(readdirSync(join(src, 'deployment')).sort()).toEqual(Object.keys(stages).sort());
+    const stageOf = (path: string): string => path.split('/')[1]!;
+    const wrong = edges.filter(({ file, to }) => ![stageOf(file), ...stages[stageOf(file)]!].includes(stageOf(to)));
+    expect(wrong.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
+  });
+
+  test('has no cycle between its folders at any depth, including type imports', () => {
+    const graph = new Map<string, Set<string>>();
+    for (const { file, to } of edges) {
+      // An import connects two entries of the innermost folder that contains both files.
+      const depth = file.split('/').findIndex((part, index) => part !== to.split('/')[index]) + 1;
+      const entryOf = (path: string): string => path.split('/', depth).join('/');
+      graph.set(entryOf(file), (graph.get(entryOf(file)) ?? new Set()).add(entryOf(to)));
+    }
+    expect(graph.get('deployment/decisions/calls')).toContain('deployment/decisions/ports');
+    expect(findCycles(graph)).toEqual([]);
+  });
+});
+
 test('documents that comments refer to exist in the repository', () => {
   const root = resolve(src, '..');
   // Help texts are rendered into docs/reference, so their links are relative to that directory.

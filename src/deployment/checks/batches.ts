@@ -1,11 +1,11 @@
 /** Without a check, a server that moves to the background cannot be told from a worker that has ended a batch. */
 import type { Site } from '../decisions/placement/sites.ts';
-import type { Situation } from '../input/situation.ts';
 import { isWorkingBatchWorker } from '../input/verdicts.ts';
+import { type Findings, warning } from './finding.ts';
 
-export function warnOfPublishedBatchWorker({ warnings }: Situation, { service, host, containers }: Site): void {
+export function* warnOfPublishedBatchWorker({ service, host, containers }: Site): Findings {
   if ((service.definition.ports ?? []).length === 0 || !containers.some(isWorkingBatchWorker)) return;
-  warnings.push(
+  yield warning(
     `${service.name} on ${host.name} publishes a port, but exits with code 0 and is restarted, so it counts as a batch worker. If it is a server, it is down between its runs. Keep its program in the foreground, and give it a check:\n  SERVICE_CHECK_TCP: "true"`,
   );
 }

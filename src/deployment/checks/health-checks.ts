@@ -11,8 +11,9 @@ import { allVariablesAt, settingsOf, variablesAt } from '../decisions/placement/
 import { declaredPortsOf } from '../decisions/ports/declared-ports.ts';
 import { derivedPortsOf, derivesPorts } from '../decisions/ports/port-labels.ts';
 import type { Situation } from '../input/situation.ts';
+import { type Findings, warning } from './finding.ts';
 
-export function warnOfIneffectiveChecks({ request, warnings }: Situation, placements: readonly Placement[]): void {
+export function* warnOfIneffectiveChecks({ request }: Situation, placements: readonly Placement[]): Findings {
   // A task or a job often inherits the labels of a server, and is not meant to be checked.
   if (request.isTask === true) return;
   for (const site of placements.flatMap(({ targets }) => targets)) {
@@ -22,7 +23,7 @@ export function warnOfIneffectiveChecks({ request, warnings }: Situation, placem
       ...(mayBeRegistered(site) ? [] : describeUnregisteredChecks(variables, portAdviceFor(site))),
       ...describeIneffectiveCommands(variables),
     ];
-    warnings.push(...messages.map((message) => `${site.service.name}: ${message}`));
+    for (const message of messages) yield warning(`${site.service.name}: ${message}`);
   }
 }
 

@@ -4,9 +4,10 @@ import { conflictOf } from '../decisions/actions/removal.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import type { Host } from '../input/hosts.ts';
 import type { Situation } from '../input/situation.ts';
+import { type Findings, refusal, warning } from './finding.ts';
 
 /** Compose would stop the containers of one service and then fail, because the other services still use the network. */
-export function checkChangedNetworks({ workstation, project, hosts, refusals }: Situation): void {
+export function* checkChangedNetworks({ workstation, project, hosts }: Situation): Findings {
   const affected = hosts.filter(({ dryRun }) => dryRun.changedNetworks.size > 0);
   if (affected.length === 0) return;
   const commandOf = ({ name, dryRun }: Host): string => {
@@ -14,15 +15,15 @@ export function checkChangedNetworks({ workstation, project, hosts, refusals }: 
     return `\n  ${docker} compose -p ${project.name} stop && ${docker} network rm ${[...dryRun.changedNetworks].join(' ')}`;
   };
   const networks = formatList([...new Set(affected.flatMap(({ dryRun }) => [...dryRun.changedNetworks]))]);
-  refusals.push(
+  yield refusal(
     `The settings of the network ${networks} have changed, and Docker cannot change a network that containers use. Restore the settings, or stop the application and remove the network. No volume is deleted. Then run "${workstation.appCommand} deploy", or roll out each service:${affected.map(commandOf).join('')}`,
   );
 }
 
-export function warnOfChangedVolumes({ hosts, warnings }: Situation): void {
+export function* warnOfChangedVolumes({ hosts }: Situation): Findings {
   for (const { name, dryRun } of hosts) {
     for (const volume of dryRun.changedVolumes) {
-      warnings.push(
+      yield warning(
         `The volume ${volume} on ${name} keeps its previous settings, because Compose could apply the new ones only by deleting its data. To apply them, give the volume another name and copy the data.`,
       );
     }
@@ -30,12 +31,12 @@ export function warnOfChangedVolumes({ hosts, warnings }: Situation): void {
 }
 
 /** Docker's error does not name the other container. This is only a warning, because the two may use different addresses. */
-export function warnOfOtherProjects({ project, warnings }: Situation, { service, targets }: Placement): void {
+export function* warnOfOtherProjects({ project }: Situation, { service, targets }: Placement): Findings {
   for (const site of targets) {
     for (const other of site.host.containers.filter((each) => each.project !== project.name)) {
       const conflict = conflictOf(site, other);
       if (conflict === undefined || site.containers.some((each) => conflictOf(site, each) === conflict)) continue;
-      warnings.push(
+      yield warning(
         `${service.name} needs ${conflict} on ${site.host.name}, which ${other.name} of the project ${other.project} has.`,
       );
     }

@@ -8,10 +8,15 @@ import { choosesImagesOnce } from '../decisions/severity.ts';
 import { keepsItsImage } from '../decisions/stores/recognition.ts';
 import { isImageId, shortIdOf } from '../input/images.ts';
 import type { Situation } from '../input/situation.ts';
+import { type Findings, refusal, reservation, warning } from './finding.ts';
 
 /** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
-export function checkImages(situation: Situation, { service, targets }: Placement, choices: readonly Choice[]): void {
-  const { project, refusals, warnings } = situation;
+export function* checkImages(
+  situation: Situation,
+  { service, targets }: Placement,
+  choices: readonly Choice[],
+): Findings {
+  const { project } = situation;
   const imageOf = ({ host }: Site) => host.images.get(service.image);
   // One service pulls an image for all that share it.
   const hasFailed = ({ host }: Site): boolean =>
@@ -27,36 +32,34 @@ export function checkImages(situation: Situation, { service, targets }: Placemen
       (mayHavePulled(other) || other.containers.some(({ imageId }) => imageId === imageOf(site)?.id));
     const behind = sites.filter((site) => hasFailed(site) && sites.some((other) => isSuperseded(site, other)));
     if (behind.length > 0) {
-      refusals.push(
+      yield refusal(
         `${service.image} could not be pulled on ${hostNames(behind)}, so ${service.name} would run another version there than on ${hostNames(sites.filter((site) => !behind.includes(site)))}. Correct the cause of the failed pull, or load the same image on all of them.`,
       );
     } else if (new Set(sites.map((site) => imageOf(site)?.content)).size > 1) {
       const remedy = canBecomeStrict(situation) ? ' With --strict, they get the same one.' : '';
-      warnings.push(`${hostNames(sites)} do not all have the same image under the name ${service.image}.${remedy}`);
+      yield warning(`${hostNames(sites)} do not all have the same image under the name ${service.image}.${remedy}`);
     }
   }
 }
 
 /** `docker compose up` has kept the image for as long as it has run the service, so the new one may be far ahead. */
-export function warnOfUpgradingTakeover({ workstation, warnings }: Situation, { service, targets }: Placement): void {
-  // An earlier script does not report who has created a container.
-  for (const { host, containers } of workstation.hasCurrentScript ? targets.filter(isStateful) : []) {
+export function* warnOfUpgradingTakeover({ script }: Situation, { service, targets }: Placement): Findings {
+  for (const { host, containers } of script.reportsCreators ? targets.filter(isStateful) : []) {
     const id = host.images.get(service.image)?.id;
     const old = containers.find((each) => !each.isDeployed && each.image === service.image && each.imageId !== id);
     if (old === undefined || id === undefined) continue;
-    warnings.push(
+    yield warning(
       `${service.name} has data from "docker compose up", and gets a newer image for ${service.image}, which may migrate that data. To keep its present image, restore the tag, and add --pull=missing --no-build:\n  docker -H ssh://${host.name} tag ${shortIdOf(old.imageId)} ${service.image}`,
     );
   }
 }
 
 const canBecomeStrict = (situation: Situation): boolean =>
-  situation.workstation.hasCurrentScript && !choosesImagesOnce(situation);
+  situation.script.choosesImages && !choosesImagesOnce(situation);
 
-/** @returns the sentences with which the last line says that an image is not the newest. */
-export function checkChoices(situation: Situation, choices: readonly Choice[]): readonly string[] {
-  const { request, warnings } = situation;
-  const reservations: string[] = [];
+/** Its reservations say that an image is not the newest. */
+export function* checkChoices(situation: Situation, choices: readonly Choice[]): Findings {
+  const { request } = situation;
   const outdatedStores = choices.filter(({ service, kept, chosen }) => {
     const newest = chosen?.host.obtainedImages.get(service.image);
     return kept.length > 0 && newest !== undefined && newest.id !== kept[0]!.id;
@@ -66,8 +69,8 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
   for (const [option, all] of groupBy(outdatedStores, optionOf)) {
     const names = all.map(({ kept }) => kept[0]!.site.service.name);
     const remedy = option === '--build' ? ' To release it, add --build.' : '';
-    reservations.push(`A newer image exists for ${formatFullList(names)}.${remedy}`);
-    warnings.push(
+    yield reservation(`A newer image exists for ${formatFullList(names)}.${remedy}`);
+    yield warning(
       `A newer image exists for ${formatFullList(names)}, but a store keeps its image, because a new version may change its data. To update it, change its "image", or add ${option}`,
     );
   }
@@ -76,12 +79,12 @@ export function checkChoices(situation: Situation, choices: readonly Choice[]): 
     const isDefault = service.definition.pull_policy === undefined;
     const later = isDefault && request.builds === undefined ? laterTagOf(situation, choice) : undefined;
     if (later !== undefined && acquisition === 'none') {
-      warnings.push(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
-    } else if (later !== undefined) warnOfRebuiltTag(situation, choice, later);
-    if (isDefault && canBecomeStrict(situation)) warnOfUpdatedStores(situation, choice);
-    if (acquisition === 'none' && service.definition.build !== undefined) warnOfEarlierBuild(situation, choice);
+      yield warning(`${service.image} is not built again, because it is older than ${later}. To build it, add --build`);
+    } else if (later !== undefined) yield* warnOfRebuiltTag(choice, later);
+    if (isDefault && canBecomeStrict(situation)) yield* warnOfUpdatedStores(situation, choice);
+    if (acquisition === 'none' && service.definition.build !== undefined) yield* warnOfEarlierBuild(choice);
   }
-  return [...new Set(reservations), ...describeSkippedBuilds(choices)];
+  yield* describeSkippedBuilds(choices).map(reservation);
 }
 
 function wasBuilt({ service, acquisition, acquirers }: Choice): boolean {
@@ -101,11 +104,11 @@ export function describeSkippedBuilds(choices: readonly Choice[]): readonly stri
   });
 }
 
-function warnOfRebuiltTag({ warnings }: Situation, { service: { image }, hosts }: Choice, later: string): void {
+function* warnOfRebuiltTag({ service: { image }, hosts }: Choice, later: string): Findings {
   for (const { name, initialImages, images, failedPulls } of hosts) {
     const previous = initialImages.get(image)?.id;
     if (previous === undefined || previous === images.get(image)?.id || failedPulls.size === 0) continue;
-    warnings.push(
+    yield warning(
       `${image} is older than ${later}, but was built again from the present source. To return to it, restore the tag, and add --no-build or --strict:\n  docker -H ssh://${name} tag ${shortIdOf(previous)} ${image}`,
     );
   }
@@ -117,18 +120,18 @@ const hasMovedTag = ({ service, host, containers }: Site): boolean =>
     ({ image, imageId }) => image === service.image && imageId !== (host.images.get(image)?.id ?? imageId),
   );
 
-function warnOfEarlierBuild({ warnings }: Situation, { service: { image }, sites, chosen }: Choice): void {
+function* warnOfEarlierBuild({ service: { image }, sites, chosen }: Choice): Findings {
   for (const { service } of chosen?.image.localBuild === undefined ? [] : sites.filter(hasMovedTag)) {
-    warnings.push(
+    yield warning(
       `${service.name} gets an earlier build of ${image}, such as that of a dry run, which may have other source than yours. To build it now, add --build`,
     );
   }
 }
 
-function warnOfUpdatedStores({ request, project, warnings }: Situation, { service, sites }: Choice): void {
+function* warnOfUpdatedStores({ request, project }: Situation, { service, sites }: Choice): Findings {
   if (request.pull === 'always' || request.builds === true) return;
   for (const site of sites.filter((each) => hasMovedTag(each) && keepsItsImage(project, each))) {
-    warnings.push(
+    yield warning(
       `${site.service.name} has data, and restarts because ${service.image} now stands for another image. With --strict, a store keeps its image until you ask for a newer one.`,
     );
   }

@@ -6,15 +6,13 @@ import type { Placement } from '../decisions/placement/placement.ts';
 import type { Container, Host } from '../input/hosts.ts';
 import type { Project } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
+import { type Findings, refusal, warning } from './finding.ts';
 
 const orphansOn = ({ containers }: Host, { name, services }: Project): readonly Container[] =>
   containers.filter((each) => each.project === name && !services.has(each.service));
 
 /** They are removed only on request, because another file or profile may have deployed them. */
-export function checkOrphans(
-  { request, project, hosts, refusals, warnings }: Situation,
-  all: readonly Placement[],
-): void {
+export function* checkOrphans({ request, project, hosts }: Situation, all: readonly Placement[]): Findings {
   if (request.service !== undefined) return;
   const remedy =
     request.removal === undefined ? ' To remove the services that have left the file, add --remove-orphans' : '';
@@ -23,7 +21,7 @@ export function checkOrphans(
       const conflict = conflictOf(site, orphan);
       // Two services can have one port on different addresses, which a running container shows.
       if (conflict === undefined || site.containers.length > 0) continue;
-      refusals.push(
+      yield refusal(
         `${site.service.name} needs ${conflict} on ${site.host.name}, which ${orphan.service} has.${remedy}`,
       );
     }
@@ -32,17 +30,17 @@ export function checkOrphans(
     const running = orphansOn(host, project).filter(({ status }) => status === 'running');
     if (running.length === 0) continue;
     const names = formatList([...new Set(running.map(({ service }) => service))]);
-    warnings.push(`${host.name} keeps running ${names}, which the active profiles of the file do not have.${remedy}`);
+    yield warning(`${host.name} keeps running ${names}, which the active profiles of the file do not have.${remedy}`);
   }
 }
 
 /** After a rename, a caller may still have the former name. No connection would show that, because its service is gone. */
-export function warnOfRemovedNames({ warnings }: Situation, all: readonly Placement[]): void {
+export function* warnOfRemovedNames(all: readonly Placement[]): Findings {
   const remaining = all.filter(({ targets }) => targets.length > 0).map(({ service }) => service);
   for (const { service } of all.filter(({ targets, leaving }) => targets.length === 0 && leaving.length > 0)) {
     const callers = remaining.filter((each) => mentionsOf(settingsTextOf(each), service.name).length > 0);
     if (callers.length === 0) continue;
-    warnings.push(
+    yield warning(
       `${service.name} is removed, but the settings of ${formatList(callers.map(({ name }) => name))} still name it as a host.`,
     );
   }

@@ -2,17 +2,17 @@
 import { formatList } from '../../views/index.ts';
 import { type Placement, unknownHostsOf } from '../decisions/placement/placement.ts';
 import { hostNames } from '../decisions/placement/sites.ts';
-import { findingsOf } from '../decisions/severity.ts';
 import { namesIn } from '../input/block.ts';
 import { repositoryOf } from '../input/images.ts';
 import type { Situation } from '../input/situation.ts';
 import { isSameHost, type UnknownHost } from '../input/unknown-hosts.ts';
+import { findingOn, type Findings, refusal, warning } from './finding.ts';
 
 /**
  * Without a name, the project is named after the directory, so another checkout would start a second copy. A service with
  * the same name and image in another project may be such a copy, or another application, so no advice names its project.
  */
-export function checkProjectName(situation: Situation, placements: readonly Placement[]): void {
+export function* checkProjectName(situation: Situation, placements: readonly Placement[]): Findings {
   const { request, project, hosts } = situation;
   if (project.isNamed || request.removal === 'application') return;
   const containers = hosts.flatMap((host) => host.containers);
@@ -30,27 +30,31 @@ export function checkProjectName(situation: Situation, placements: readonly Plac
   const advice = mayBeCopy
     ? 'If this application already runs under another name, write that name instead. Otherwise, add'
     : 'Add';
-  findingsOf(situation, 'declared').push(
+  yield findingOn(
+    situation,
+    'declared',
     `The project has no name, so Compose names it after its directory. A checkout in another directory would start a second copy. ${advice} this line at the top of the file:\n  name: ${project.name}`,
   );
 }
 
 /** Compose appends the list of an override file to that of the first file, so a staging file would include production. */
-export function checkAppendedHosts(situation: Situation, { service, targets }: Placement): void {
+export function* checkAppendedHosts(situation: Situation, { service, targets }: Placement): Findings {
   if (!Array.isArray(service.hostsWithoutOverrides)) return;
   const [base, merged] = [namesIn(service.hostsWithoutOverrides), namesIn(service.hosts)];
   const added = merged.slice(base.length).filter((name) => !base.some((other) => isSameHost(name, other)));
   const isAppended = Array.isArray(service.hosts) && base.every((name, index) => merged[index] === name);
   if (!isAppended || added.length === 0 || targets.every(({ containers }) => containers.length > 0)) return;
   const key = service.definition['x-hosts'] ? 'x-hosts' : 'hosts';
-  findingsOf(situation, 'derivation').push(
+  yield findingOn(
+    situation,
+    'derivation',
     `${service.name} would run on ${hostNames(targets)}, because Compose appends the ${key} of an override file to the first list. If that is intended, write all hosts as one string in the override file:\n  ${key}: ${[...base, ...added].join(', ')}\nTo use only the hosts of the override file, write:\n  ${key}: ${merged.slice(base.length).join(', ')}`,
   );
 }
 
 /** `deploy` reports success for all hosts, so it must be able to examine them. */
-export function checkUnknownHosts(situation: Situation, placements: readonly Placement[]): void {
-  const { request, project, warnings } = situation;
+export function* checkUnknownHosts(situation: Situation, placements: readonly Placement[]): Findings {
+  const { request, project } = situation;
   const isNew = placements.every(({ sites }) => sites.every(({ containers }) => containers.length === 0));
   for (const host of situation.unknownHosts) {
     const isUnrelated = host.projects?.includes(project.name) === false && !hasProject(host, project.name);
@@ -71,8 +75,8 @@ export function checkUnknownHosts(situation: Situation, placements: readonly Pla
       failed: ['has failed'],
     }[host.cause];
     const text = `${host.name} ${cause}, and may run ${risk}.`;
-    if (remedy === undefined || request.service !== undefined) warnings.push(text);
-    else situation.refusals.push(`${text} ${remedy}`);
+    if (remedy === undefined || request.service !== undefined) yield warning(text);
+    else yield refusal(`${text} ${remedy}`);
   }
 }
 
@@ -80,31 +84,35 @@ const hasProject = ({ containerNames }: UnknownHost, project: string): boolean =
   containerNames?.some((name) => name.startsWith(`${project}-`)) ?? true;
 
 /** A mistyped name would otherwise look like a successful removal. */
-export function warnOfEmptyRemoval({ request, project, warnings }: Situation, placements: readonly Placement[]): void {
+export function* warnOfEmptyRemoval({ request, project }: Situation, placements: readonly Placement[]): Findings {
   if (request.removal === 'application' && placements.every(({ leaving }) => leaving.length === 0))
-    warnings.push(`No host has a container of the project ${project.name}.`);
+    yield warning(`No host has a container of the project ${project.name}.`);
 }
 
-export function checkDuplicateHosts(situation: Situation): void {
+export function* checkDuplicateHosts(situation: Situation): Findings {
   for (const { name, aliases } of situation.hosts.filter((host) => host.aliases.length > 0)) {
-    findingsOf(situation, 'declared').push(
+    yield findingOn(
+      situation,
+      'declared',
       `${formatList([name, ...aliases])} are the same host. Keep only one of their lines in the file "hosts".`,
     );
   }
 }
 
-export function checkAgents({ workstation, hosts, refusals }: Situation, placements: readonly Placement[]): void {
+export function* checkAgents({ workstation, hosts }: Situation, placements: readonly Placement[]): Findings {
   const used = new Set(placements.flatMap(({ targets, leaving }) => [...targets, ...leaving].map(({ host }) => host)));
   for (const { name } of hosts.filter((host) => used.has(host) && !host.hasAgent)) {
-    refusals.push(
+    yield refusal(
       `The agent on ${name} does not list its services. Find the cause with:\n  ${workstation.hostCommand} cli -host=${name} doctor`,
     );
   }
 }
 
-export function checkJob(situation: Situation, { service, targets }: Placement): void {
+export function* checkJob(situation: Situation, { service, targets }: Placement): Findings {
   if (!service.isAwaited || service.isJob || targets.length === 0) return;
-  findingsOf(situation, 'declared').push(
+  yield findingOn(
+    situation,
+    'declared',
     `Other services wait for ${service.name} to complete, but Docker would start it again and again. Give it this line:\n  restart: "no"`,
   );
 }

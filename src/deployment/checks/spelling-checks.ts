@@ -4,21 +4,22 @@ import { describeMisspelling } from '../../host/registrator/index.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import { variablesAt } from '../decisions/placement/variables.ts';
 import type { Situation } from '../input/situation.ts';
+import { type Findings, refusal, warning } from './finding.ts';
 
 const hostsKey = 'x-hosts';
 
 /** The service would otherwise run on the default hosts, without a message. */
-export function checkHostsKey(situation: Situation, { service }: Placement): void {
+export function* checkHostsKey(situation: Situation, { service }: Placement): Findings {
   if (service.block === undefined || hostsKey in service.definition || situation.request.service !== undefined) return;
   const isSimilar = (key: string): boolean => editDistance(key.toLowerCase(), hostsKey, 1) <= 1;
   for (const key of Object.keys(service.definition).filter(isSimilar)) {
-    situation.refusals.push(
+    yield refusal(
       `${service.name} has the key ${JSON.stringify(key)}, which does not choose its hosts. Rename it to "${hostsKey}", or add that key too.`,
     );
   }
 }
 
-export function warnOfMisspelledLabels({ warnings }: Situation, { service, targets }: Placement): void {
+export function* warnOfMisspelledLabels({ service, targets }: Placement): Findings {
   const messages = targets.flatMap(variablesAt).flatMap((variable) => describeMisspelling(variable) ?? []);
-  warnings.push(...messages.map((message) => `${service.name}: ${message}`));
+  for (const message of messages) yield warning(`${service.name}: ${message}`);
 }

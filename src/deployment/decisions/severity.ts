@@ -27,7 +27,3 @@ export const choosesImagesOnce = ({ request }: Situation): boolean => request.is
 
 /** Whether `order: stop-first` and the `retries` of a healthcheck count, although they can cost time or fail a release. */
 export const followsStatedLimits = ({ request }: Situation): boolean => request.isStrict;
-
-/** Returns the list to which a finding is added. */
-export const findingsOf = (situation: Situation, ground: Ground): string[] =>
-  isError(situation, ground) ? situation.refusals : situation.warnings;

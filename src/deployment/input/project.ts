@@ -146,7 +146,7 @@ export interface Mount {
   readonly hasDriver?: boolean;
   /** Whether the derivation copies the source to the service's hosts, and mounts it read-only. */
   readonly isCopied?: boolean;
-  /** paths/roles.ts sets the remaining properties. This one shows that the file lacks `:ro` for a copy. */
+  /** decisions/paths/roles.ts sets the remaining properties. This one shows that the file lacks `:ro` for a copy. */
   readonly wasWritable?: boolean;
   readonly statedRole?: StatedRole | undefined;
   /** The name that the path has as data, whatever its role. */

@@ -1,4 +1,5 @@
 /** Combines the request and the report into the input of all later stages. */
+import { type Script, scriptOf } from '../script/released-scripts.ts';
 import { type Host, readHosts } from './hosts.ts';
 import { formerService, type Project, readProject } from './project.ts';
 import { linesOf, type Report } from './report.ts';
@@ -19,7 +20,7 @@ export interface Request {
   readonly pull?: 'always' | 'missing' | 'never' | undefined;
   /** It is true for `--build`, and false for `--no-build`. */
   readonly builds?: boolean | undefined;
-  /** severity.ts decides what it changes. */
+  /** decisions/severity.ts decides what it changes. */
   readonly isStrict: boolean;
   /** `orphans` are the services that have left the file. The `application` also includes its networks. */
   readonly removal?: 'orphans' | 'application' | undefined;
@@ -29,13 +30,11 @@ export interface Situation {
   readonly request: Request;
   /** The report grows with each phase. For `verification`, it was made again after the steps. */
   readonly phase: 'preparation' | 'deployment' | 'verification';
+  readonly script: Script;
   readonly workstation: Workstation;
   readonly project: Project;
   readonly hosts: readonly Host[];
   readonly unknownHosts: readonly UnknownHost[];
-  /** The reasons against the deployment. Each names the cause and the remedy. */
-  readonly refusals: string[];
-  readonly warnings: string[];
 }
 
 export function situationOf(report: Report, request: Request, phase: Situation['phase']): Situation {
@@ -43,12 +42,11 @@ export function situationOf(report: Report, request: Request, phase: Situation['
   return {
     request,
     phase,
+    script: scriptOf(report.version),
     workstation: readWorkstation(report),
     project: withRemovals(report, request, hosts),
     hosts,
     unknownHosts: readUnknownHosts(report),
-    refusals: [],
-    warnings: [],
   };
 }
 

@@ -2,15 +2,7 @@
 import { type ContentsByPath, readContents } from './contents.ts';
 import { linesOf, type Report } from './report.ts';
 
-/** The first version of the report whose script chooses images in rounds, and keeps relative paths as data. */
-const currentVersion = 4;
-/** The first one whose script lists the files of a path, and fills new data with those that Git tracks. */
-const listingVersion = 5;
-
 export interface Workstation {
-  /** An earlier script lacks the steps for newer features, and gets the plans of its own version. */
-  readonly hasCurrentScript: boolean;
-  readonly listsContents: boolean;
   /** What the user types before a command such as `upgrade`, and before one such as `rollout`. */
   readonly hostCommand: string;
   readonly appCommand: string;
@@ -33,8 +25,6 @@ export function readWorkstation(report: Report): Workstation {
   const isInstalled = valuesOf('program')[0] === 'portolan';
   const [seconds] = valuesOf('time');
   return {
-    hasCurrentScript: report.version >= currentVersion,
-    listsContents: report.version >= listingVersion,
     hostCommand: isInstalled ? 'portolan host' : 'cluster.sh',
     appCommand: isInstalled ? 'portolan app' : 'cluster.sh',
     helpCommand: isInstalled ? 'portolan deploy --help' : 'cluster.sh --help',

@@ -1,6 +1,8 @@
 /** Gives the plans of all commands one form. */
-import { type PreparationStep, type Step, stepsForVersion } from '../script/step.ts';
-import type { Examination } from './examination.ts';
+import { type Finding, hasRefusal, refusalsOf, textsOf } from '../checks/finding.ts';
+import type { Situation } from '../input/situation.ts';
+import { stepsForScript } from '../script/released-scripts.ts';
+import type { PreparationStep, Step } from '../script/step.ts';
 
 export interface Plan {
   /** If there is a refusal, there are no steps. */
@@ -15,16 +17,17 @@ export interface Plan {
   readonly steps: readonly (Step | PreparationStep)[];
 }
 
-export function planOf(
-  { report, situation: { refusals, warnings } }: Pick<Examination, 'report' | 'situation'>,
-  steps: Plan['steps'],
-): Plan {
+export function planOf({ script }: Situation, findings: readonly Finding[], steps: Plan['steps']): Plan {
   return {
-    refusals: [...new Set(refusals)],
-    warnings: [...new Set(warnings)],
+    refusals: textsOf(findings, 'refusal'),
+    warnings: textsOf(findings, 'warning'),
     rows: [],
     copies: [],
     paths: [],
-    steps: refusals.length > 0 ? [] : stepsForVersion(steps, report.version),
+    steps: hasRefusal(findings) ? [] : stepsForScript(steps, script),
   };
 }
+
+/** A preparation has no warnings, because the plan that follows it repeats them. */
+export const preparationOf = (situation: Situation, findings: readonly Finding[], steps: Plan['steps']): Plan =>
+  planOf(situation, refusalsOf(findings), steps);

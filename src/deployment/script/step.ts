@@ -171,44 +171,6 @@ export type Step =
   | readonly ['select_container', host: string, container: string]
   | readonly ['select_task', host: string, imageId: string, ...hostname: Names];
 
-/** The first version of the report whose script has a step. An older script works without it. */
-const firstVersions: Readonly<Partial<Record<(Step | PreparationStep)[0], number>>> = {
-  read_resolver: 2,
-  read_capabilities: 2,
-  list_copies: 2,
-  connect: 2,
-  on_return: 2,
-  set_networks: 2,
-  reload_proxies: 2,
-  require: 4,
-  observe: 4,
-  limit_restarts: 4,
-  list_networks: 4,
-  check_paths: 4,
-  set_port_origin: 4,
-  create_mount_points: 4,
-  provide_image: 4,
-  run_hook: 4,
-  set_restart: 4,
-  qualify_result: 4,
-  tolerate: 5,
-  list_contents: 5,
-  list_local_contents: 5,
-};
-
-/** Returns the steps in the form that a script can run. */
-export function stepsForVersion(
-  steps: readonly (Step | PreparationStep)[],
-  version: number,
-): readonly (Step | PreparationStep)[] {
-  const isKnown = (kind: keyof typeof firstVersions): boolean => (firstVersions[kind] ?? 1) <= version;
-  return steps
-    .filter(([kind]) => isKnown(kind))
-    .map((step) =>
-      step[0] === 'connect' && step[4] === 'if-required' && !isKnown('require') ? asWarning(step) : step,
-    );
-}
-
 export const asWarning = ([kind, host, service, image, , ...targets]: ConnectStep): ConnectStep => [
   kind,
   host,

@@ -5,7 +5,8 @@ import { groundOfCall } from '../decisions/calls/grounds.ts';
 import { settingsTextOf } from '../decisions/calls/mentions.ts';
 import { sharesNetwork } from '../decisions/calls/networks.ts';
 import { obstaclesOf } from '../decisions/calls/obstacles.ts';
-import { instancesOf, type Placement } from '../decisions/placement/placement.ts';
+import type { Layout } from '../decisions/layout.ts';
+import { instancesOf } from '../decisions/placement/placement.ts';
 import { isActive, type Site, sitesOf } from '../decisions/placement/sites.ts';
 import { variablesAt } from '../decisions/placement/variables.ts';
 import { calledPortsOf } from '../decisions/ports/cluster-ports.ts';
@@ -85,12 +86,7 @@ const mustConnect = ({ to, usesShortName }: Call): boolean =>
  * Returns the step that compares the ports on which a service listens with its derived ones, if another host may call
  * it. It fails if a service that is needed listens only on other ports.
  */
-export function portChecks(
-  situation: Situation,
-  placements: readonly Placement[],
-  calls: readonly Call[],
-  site: Site,
-): readonly Step[] {
+export function portChecks({ situation, placements, calls }: Layout, site: Site): readonly Step[] {
   const { service, host } = site;
   const own = placements.find((each) => each.service === service)!.targets;
   const isRemote = (other: Site): boolean =>
@@ -105,19 +101,17 @@ export function portChecks(
 
 /**
  * Returns the connections that new containers must make and accept while the old ones can still return.
- * @param isReady Whether a called service is already in its final state.
+ * @param readyCalls The site's calls to the services that are already in their final state.
  */
 export function replacementProbes(
-  situation: Situation,
-  calls: readonly Call[],
+  { situation, calls }: Layout,
   site: Site,
-  isReady: (sites: readonly Site[]) => boolean,
+  readyCalls: readonly Call[],
 ): readonly Step[] {
-  const { service, host } = site;
   if (!isError(situation, 'declared')) return [];
-  const tested = calls.filter((call) => isTestable(call) && mustConnect(call));
-  const outgoing = tested.filter(({ from, to }) => from.service === service && from.host === host && isReady(to));
-  const incoming = tested.filter(({ to }) => to[0]!.service === service);
+  const isTested = (call: Call): boolean => isTestable(call) && mustConnect(call);
+  const outgoing = readyCalls.filter(isTested);
+  const incoming = calls.filter(({ to }) => to[0]!.service === site.service).filter(isTested);
   const deciding = incoming.find(({ need }) => need === 'declared') ?? incoming[0];
   return mergeSteps([
     ...outgoing.map((call) => connectStep(site, failureOf(situation, call), targetsOf(call))),
@@ -134,7 +128,7 @@ function ownTargetsOf(site: Site): readonly string[] {
 }
 
 /** Returns the connections that are tested after a return to the old containers of a service on one host. */
-export function returnProbes(situation: Situation, calls: readonly Call[], { service, host }: Site): readonly Step[] {
+export function returnProbes({ situation, calls }: Layout, { service, host }: Site): readonly Step[] {
   const affected = calls.filter(
     ({ from, to }) =>
       ((from.service === service && from.host === host) || to[0]!.service === service) && to.some(isActive),

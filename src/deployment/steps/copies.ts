@@ -1,6 +1,5 @@
 /** Plans how each host gets the copies that it lacks, and loses those that it no longer needs. */
-import { groupBy } from '../../views/index.ts';
-import { copiedMountsOf, type Copies, copyDirectoryOf, mountedCopiesOf } from '../decisions/paths/copies.ts';
+import { type Copies, copyDirectoryOf, missingCopiesOf, mountedCopiesOf } from '../decisions/paths/copies.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import type { Site } from '../decisions/placement/sites.ts';
 import { pathWithin } from '../input/data-names.ts';
@@ -9,37 +8,16 @@ import type { Mount, Project } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
 import type { Step } from '../script/step.ts';
 
-/** Returns the steps that give each host the copies that it lacks, and their rows in the plan. */
-export function copyingOf(
-  project: Project,
-  placements: readonly Placement[],
-  copies: Copies,
-): { steps: readonly Step[]; rows: readonly (readonly string[])[] } {
-  const targets = placements.flatMap((each) => each.targets);
-  const missing = [...groupBy(targets, ({ host }) => host.name).values()].flatMap((sites) => {
-    const { host } = sites[0]!;
-    return [...groupBy(copiedMountsOf(sites), ({ source }) => copies.get(source)!.digest)]
-      .filter(([digest]) => !host.copies!.names.includes(digest))
-      .map(([digest, mounts]) => ({ host, digest, mounts, source: mounts[0]!.source }));
-  });
-  return {
-    steps: missing.map(({ host, digest, mounts, source }) => [
-      'copy_file',
-      host.name,
-      agentImageOf(host),
-      copyDirectoryOf(host, project.name),
-      digest,
-      source,
-      ...(mounts[0]!.omitted ?? []),
-    ]),
-    rows: missing.flatMap(({ host, mounts, source }) =>
-      [...new Set(mounts.map(({ relativePath }) => relativePath!))].map((path) => [
-        path,
-        host.name,
-        String(copies.get(source)!.bytes),
-      ]),
-    ),
-  };
+export function copyingSteps(project: Project, placements: readonly Placement[], copies: Copies): readonly Step[] {
+  return missingCopiesOf(placements, copies).map(({ host, copy, mounts }) => [
+    'copy_file',
+    host.name,
+    agentImageOf(host),
+    copyDirectoryOf(host, project.name),
+    copy.digest,
+    mounts[0]!.source,
+    ...(mounts[0]!.omitted ?? []),
+  ]);
 }
 
 /** Returns the steps that give the copies of these sites a place for each mount within them. */

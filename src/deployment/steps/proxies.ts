@@ -1,16 +1,16 @@
-/** Decides which proxies may be restarted if they cannot reload. */
+/** Tells the script where to look for proxies, and which of them it may restart if they cannot reload. */
+import type { Site } from '../decisions/placement/sites.ts';
 import { takesPrecautions } from '../decisions/severity.ts';
+import { agentImageOf } from '../input/hosts.ts';
 import type { Situation } from '../input/situation.ts';
 import type { Step } from '../script/step.ts';
-import type { Action } from './action.ts';
 
-/** A shared network does not show that a proxy calls the service, but its `depends_on` does. */
-export function withRestartLimit(situation: Situation, { site, steps }: Action): readonly Step[] {
-  if (takesPrecautions(situation)) return steps;
+export function proxySettings(situation: Situation, { host, service }: Site): readonly Step[] {
+  const networks: Step = ['set_networks', agentImageOf(host), ...service.networks.map(({ name }) => name)];
+  if (takesPrecautions(situation)) return [networks];
+  // A shared network does not show that a proxy calls the service, but its `depends_on` does.
   const dependents = [...situation.project.services.values()]
-    .filter(({ dependencies }) => dependencies.some(({ name }) => name === site.service.name))
+    .filter(({ dependencies }) => dependencies.some(({ name }) => name === service.name))
     .map(({ name }) => name);
-  return steps.flatMap((step): Step[] =>
-    step[0] === 'set_networks' ? [step, ['limit_restarts', ...dependents]] : [step],
-  );
+  return [networks, ['limit_restarts', ...dependents]];
 }

@@ -1,19 +1,16 @@
 /** Plans how the containers of one service on one host are replaced. */
 import { formatFullList } from '../../views/index.ts';
 import { asideNameOf, namesOf, trialNameOf } from '../decisions/actions/leftovers.ts';
-import { anonymousVolumesOf, mayComplete, type Method, previousOf } from '../decisions/actions/method.ts';
+import { anonymousVolumesOf, type Method, previousOf } from '../decisions/actions/method.ts';
+import { readinessOf, uncheckedSeconds } from '../decisions/actions/readiness.ts';
 import { isStateful, type Site } from '../decisions/placement/sites.ts';
-import { settingsOf } from '../decisions/placement/variables.ts';
-import { derivedPortsOf } from '../decisions/ports/port-labels.ts';
 import { followsStatedLimits } from '../decisions/severity.ts';
 import type { Container } from '../input/hosts.ts';
 import type { Situation } from '../input/situation.ts';
 import { isFailing } from '../input/verdicts.ts';
-import type { Condition, Step } from '../script/step.ts';
+import type { Step } from '../script/step.ts';
 import { stopHookSteps } from './hooks.ts';
 
-/** How long a container without a health check must run before it counts as working, in seconds. It detects a crash at the start. */
-const uncheckedSeconds = 5;
 /** The restarts after which a new version has failed. Docker takes about 13 seconds for them, in which a dependency can start. */
 const restartsMax = 8;
 
@@ -26,21 +23,8 @@ export interface Probes {
 }
 
 export function awaitStep(site: Site): Step {
-  if (site.service.isJob) return ['await', 'completed', 0];
-  const settings = settingsOf(site);
-  const hasCheck = [...settings.keys()].some((key) => key.startsWith('check_'));
-  const staysRegistered = site.containers.some((each) => each.isRegistered) && (hasCheck || settings.has('name'));
-  const { test = ['NONE'], disable = false } = site.service.definition.healthcheck ?? {};
-  const hasHealthcheck = test[0] !== 'NONE' && !disable;
-  // A task may have a derived port, and end before it is registered.
-  const hasDerivedPort = derivedPortsOf(site).listed.length > 0 && (hasCheck || hasHealthcheck || !mayComplete(site));
-  const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || hasDerivedPort || staysRegistered);
-  // The successor of a running container must keep running too.
-  const isTask = mayComplete(site) && !site.containers.some(({ status }) => status === 'running');
-  const condition: Condition = mustRegister ? 'registered' : isTask ? 'running-or-completed' : 'running';
-  // The time also lets the agent register a container whose labels do not show that it has a service.
-  const isChecked = mustRegister && (hasCheck || hasHealthcheck);
-  return ['await', condition, isChecked ? 0 : uncheckedSeconds];
+  const { condition, stableSeconds } = readinessOf(site);
+  return ['await', condition, stableSeconds];
 }
 
 export function drainSteps({ host }: Site, containers: readonly Container[], minimum: 0 | 1): Step[] {
@@ -85,7 +69,7 @@ export function replacementSteps(
   const limits: Step[] = followsStatedLimits(situation) ? [['fail_early', restartsMax]] : [];
   if (method === 'recreate') {
     // Only some versions of Compose run these hooks when they replace a container, and none does for a stopped one.
-    const hooks = situation.workstation.hasCurrentScript ? stopHookSteps(site, replaced) : [];
+    const hooks = situation.script.runsStopHooks ? stopHookSteps(site, replaced) : [];
     const stop: Step[] = hooks.length > 0 ? [...hooks, ['stop', host, ...namesOf(replaced)]] : [];
     return [...limits, ...drainSteps(site, replaced, 1), ...stop, ...recreate, ...probes.afterStart];
   }

@@ -24,15 +24,19 @@ export interface Programs {
 
 const require = createRequire(import.meta.url);
 
+export async function loadPrograms(version: Version, parseFile?: (text: string) => unknown): Promise<Programs> {
+  const directory = version === 'checkout' ? join(import.meta.dirname, '../../..') : await earlierSources(version);
+  return loadProgramsFrom(directory, parseFile);
+}
+
 /**
  * @param parseFile Replaces the planner's YAML parser, which would take most of the time. The model reports Compose files
  *   as JSON, and they contain no `$` that would need to be unescaped.
  */
-export async function loadPrograms(
-  version: Version,
+export async function loadProgramsFrom(
+  directory: string,
   parseFile = (text: string): unknown => JSON.parse(text),
 ): Promise<Programs> {
-  const directory = version === 'checkout' ? join(import.meta.dirname, '../../..') : await earlierSources(version);
   const { outputFiles } = await build({
     entryPoints: [join(directory, 'src/deployment/index.ts')],
     bundle: true,
@@ -42,7 +46,10 @@ export async function loadPrograms(
   });
   const module = { exports: {} };
   const load = (name: string): unknown => (name === 'yaml' ? { parse: parseFile } : require(name));
-  compileFunction(outputFiles[0]!.text, ['module', 'require'], { filename: `planner-${version}.js` })(module, load);
+  compileFunction(outputFiles[0]!.text, ['module', 'require'], { filename: join(directory, 'planner.js') })(
+    module,
+    load,
+  );
   return { planner: module.exports as Planner, script: readScript(join(directory, 'deploy')) };
 }
 
@@ -55,4 +62,21 @@ function readScript(directory: string): Script {
     steps: new Set(text.match(/(?<=^step_)\w+(?=\(\))/gm)),
     containerFields: template.match(/\w+(?=":\{\{)/g)!,
   };
+}
+
+const rounds = [
+  'planPreparation',
+  'planDerivation',
+  'planDeployment',
+  'planVerificationPreparation',
+  'planVerification',
+] as const;
+type Round = (typeof rounds)[number];
+
+/** Returns a planner that passes each round of a deployment to a function. */
+export function interceptRounds(
+  planner: Planner,
+  plan: (round: Round, ...input: Parameters<Planner[Round]>) => ReturnType<Planner[Round]>,
+): Planner {
+  return { ...planner, ...Object.fromEntries(rounds.map((round) => [round, plan.bind(undefined, round)])) };
 }

@@ -6,20 +6,22 @@ import { obstaclesOf } from '../../decisions/calls/obstacles.ts';
 import { hostNames } from '../../decisions/placement/sites.ts';
 import { isError } from '../../decisions/severity.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Findings, refusalOrWarning } from '../finding.ts';
 
-export function checkDependencies(situation: Situation, calls: readonly Call[]): void {
+export function* checkDependencies(situation: Situation, calls: readonly Call[]): Findings {
+  const [refused, warned] = [new Set<string>(), new Set<string>()];
   for (const pair of groupBy(calls, ({ from, to }) => `${from.service.name} ${to[0]!.service.name}`).values()) {
     const findings = pair.flatMap((call) => obstaclesOf(situation, call).map((obstacle) => ({ call, obstacle })));
     for (const [obstacle, found] of groupBy(findings, (each) => each.obstacle)) {
       const { from, to } = found[0]!.call;
       const callers = hostNames(found.map(({ call }) => call.from));
       const isRefused = found.some(({ call }) => isError(situation, groundOfCall(situation, call)));
-      const texts = isRefused ? situation.refusals : situation.warnings;
+      const reported = isRefused ? refused : warned;
       // One added line often repairs several dependencies, and is then reported once.
-      if (texts.some((each) => each.endsWith(obstacle))) continue;
-      texts.push(
-        `${from.service.name} on ${callers} cannot reach ${to[0]!.service.name} on ${hostNames(to)}, because ${obstacle}`,
-      );
+      if (reported.has(obstacle)) continue;
+      reported.add(obstacle);
+      const text = `${from.service.name} on ${callers} cannot reach ${to[0]!.service.name} on ${hostNames(to)}, because ${obstacle}`;
+      yield { ...refusalOrWarning(isRefused, text), obstacle };
     }
   }
 }

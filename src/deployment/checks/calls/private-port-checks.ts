@@ -11,21 +11,21 @@ import type { Site } from '../../decisions/placement/sites.ts';
 import { clusterPortsOf, needsPrivatePort } from '../../decisions/ports/cluster-ports.ts';
 import { publishedPortsOf } from '../../decisions/ports/declared-ports.ts';
 import { derivesPorts, formatClusterPorts } from '../../decisions/ports/port-labels.ts';
-import { findingsOf } from '../../decisions/severity.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { findingOn, type Findings, refusal } from '../finding.ts';
 
-export function checkPrivatePorts(situation: Situation, placements: readonly Placement[]): void {
+export function* checkPrivatePorts(situation: Situation, placements: readonly Placement[]): Findings {
   const instances = instancesOf(situation, placements);
-  for (const site of placements.flatMap(({ targets }) => targets)) checkPublished(situation, site);
+  for (const site of placements.flatMap(({ targets }) => targets)) yield* checkPublished(site);
   if (situation.project.isExcerpt || situation.phase === 'preparation') return;
   for (const { service, targets } of placements) {
     for (const [callee] of targets.length > 0 ? instances : [])
-      if (callee !== undefined && callee.service !== service) checkSharedNetwork(situation, service, callee);
+      if (callee !== undefined && callee.service !== service) yield* checkSharedNetwork(situation, service, callee);
   }
 }
 
-function checkPublished({ refusals }: Situation, site: Site): void {
+function* checkPublished(site: Site): Findings {
   const published = new Set(publishedPortsOf(site.service).map(({ port }) => port));
   const ports = clusterPortsOf(site);
   const open = ports.find(({ port, isPrivate }) => isPrivate && published.has(port));
@@ -33,12 +33,12 @@ function checkPublished({ refusals }: Situation, site: Site): void {
   const value = formatClusterPorts(
     ports.map(({ port, isPrivate }) => ({ port, isPrivate: isPrivate && !published.has(port) })),
   );
-  refusals.push(
+  yield refusal(
     `Port ${open.port} of ${site.service.name} is private, but "ports" opens it to other machines. Remove that entry, publish it only on 127.0.0.1, or make it an ordinary port:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
   );
 }
 
-function checkSharedNetwork(situation: Situation, caller: Service, site: Site): void {
+function* checkSharedNetwork(situation: Situation, caller: Service, site: Site): Findings {
   const { service: callee } = site;
   const dependency = caller.dependencies.find(({ name }) => name === callee.name);
   const mentions = mentionsOf(settingsTextOf(caller), callee.name);
@@ -52,25 +52,33 @@ function checkSharedNetwork(situation: Situation, caller: Service, site: Site): 
   const isNeeded = dependency?.isRequired === true && (mentions.length > 0 || !derivesPorts(site));
   const network = Object.keys(callee.definition.networks ?? {})[0] ?? 'default';
   const alternative = isNeeded ? ', or write "required: false" in depends_on if nothing calls it' : ' if it calls it';
-  (isNeeded ? findingsOf(situation, 'declared') : situation.warnings).push(
+  yield findingOn(
+    situation,
+    isNeeded ? 'declared' : 'hint',
     `${caller.name} cannot reach the private port of ${callee.name}, because they share no network. Add this entry to the networks of ${caller.name}${alternative}:\n  - ${network}`,
   );
 }
 
 /** An older agent opens no private port, and its containers cannot call one. */
-export function checkCapabilities(situation: Situation, placements: readonly Placement[]): void {
+export function* checkCapabilities(situation: Situation, placements: readonly Placement[]): Findings {
   const old = hostsWithPrivateCalls(situation, placements).filter((host) => host.supportsPrivatePorts === undefined);
   if (old.length === 0) return;
-  situation.refusals.push(
+  yield refusal(
     `The agent on ${formatList(old.map(({ name }) => name))} is too old for private ports, which a service there has or may call. Upgrade it, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster:\n  ${situation.workstation.hostCommand} upgrade ${old.map(({ name }) => name).join(' ')}`,
   );
 }
 
 /** Calls within one host need no private port, so only the hosts that call each other count. */
-export function checkKernels(situation: Situation, placements: readonly Placement[], calls: readonly Call[]): void {
+export function* checkKernels(
+  situation: Situation,
+  placements: readonly Placement[],
+  calls: readonly Call[],
+): Findings {
   for (const path of pathsTo(situation, placements, hasPrivatePort)) {
     for (const { name } of [path.from, path.to[0]!.host].filter((host) => host.supportsPrivatePorts === false)) {
-      findingsOf(situation, groundOfPath(path, calls)).push(
+      yield findingOn(
+        situation,
+        groundOfPath(path, calls),
         `The agent on ${name} has no rules for private ports, so calls between it and other hosts fail. The kernel forbids them in unprivileged LXC, for example. Use another host, or ${ordinaryAdvice(situation)} to open the ports to the whole cluster. This command shows the cause:\n  ${situation.workstation.hostCommand} cli -host=${name} doctor`,
       );
     }

@@ -4,18 +4,18 @@ import type { Site } from '../../decisions/placement/sites.ts';
 import { variablesAt } from '../../decisions/placement/variables.ts';
 import { calledPortsOf, clusterPortsOf } from '../../decisions/ports/cluster-ports.ts';
 import { appliesTo, derivesPorts, formatClusterPorts } from '../../decisions/ports/port-labels.ts';
-import { findingsOf } from '../../decisions/severity.ts';
 import type { Situation } from '../../input/situation.ts';
+import { findingOn, type Findings } from '../finding.ts';
 import { hasSocketTraefik } from './socket-proxy-checks.ts';
 
 const routingTag = /traefik\.enable=true|urlprefix-/i;
 const portSetting = /loadbalancer\.server\.port\W+(\d+)/i;
 
-export function checkProxyRoutes(situation: Situation, { targets }: Placement): void {
-  for (const site of targets.filter(derivesPorts)) checkSite(situation, site);
+export function* checkProxyRoutes(situation: Situation, { targets }: Placement): Findings {
+  for (const site of targets.filter(derivesPorts)) yield* checkSite(situation, site);
 }
 
-function checkSite(situation: Situation, site: Site): void {
+function* checkSite(situation: Situation, site: Site): Findings {
   const { name, definition } = site.service;
   const tags = variablesAt(site).filter(({ key, value }) => key === 'tags' && routingTag.test(value));
   const hasLabel = String(definition.labels?.['traefik.enable']) === 'true';
@@ -45,7 +45,9 @@ function checkSite(situation: Situation, site: Site): void {
     portInTag === undefined
       ? ''
       : ` Remove "loadbalancer.server.port" from its tags, because the registered port has another number, and put the others into SERVICE_${port}_TAGS.`;
-  findingsOf(situation, tags.length > 0 ? 'guess' : 'hint').push(
+  yield findingOn(
+    situation,
+    tags.length > 0 ? 'guess' : 'hint',
     `A proxy that reads the catalog, such as Traefik, cannot reach the private port ${port} of ${name}.${tagAdvice} To open that port to the cluster, give ${name} this label:\n  SERVICE_CLUSTER_PORTS: "${value}"`,
   );
 }

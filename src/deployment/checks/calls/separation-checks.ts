@@ -10,8 +10,9 @@ import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites
 import { settingsOf } from '../../decisions/placement/variables.ts';
 import { declaredPortsOf } from '../../decisions/ports/declared-ports.ts';
 import { derivedPortsOf } from '../../decisions/ports/port-labels.ts';
-import { findingsOf, isError } from '../../decisions/severity.ts';
+import { isError } from '../../decisions/severity.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Finding, findingOn, type Findings, refusalOrWarning, warning } from '../finding.ts';
 
 /** The number of ports that a message lists. */
 const listedMax = 5;
@@ -22,9 +23,15 @@ interface Separation {
   readonly to: readonly Site[];
 }
 
-export function checkSeparations(situation: Situation, placements: readonly Placement[]): void {
+/** @param earlier An obstacle that one of these findings names is not reported again. */
+export function* checkSeparations(
+  situation: Situation,
+  placements: readonly Placement[],
+  earlier: readonly Finding[],
+): Findings {
   const { project } = situation;
   if (project.block === undefined || project.isExcerpt) return;
+  const reported = new Set(earlier.map(({ obstacle }) => obstacle));
   const instances = instancesOf(situation, placements);
   for (const { service, targets } of placements) {
     for (const to of instances) {
@@ -32,10 +39,13 @@ export function checkSeparations(situation: Situation, placements: readonly Plac
       const callee = to[0]?.service;
       if (callee === undefined || callee.isJob || from.length === 0) continue;
       if (!sharesNetwork(service, callee, project.services)) continue;
-      checkLocalNames(situation, { from, to });
-      checkUdp(situation, { from, to });
-      checkDefaultRoute(situation, { from, to });
-      if (isNew({ from, to })) warnOfLimits(situation, { from, to });
+      yield* checkLocalNames(situation, { from, to });
+      yield* checkUdp(situation, { from, to });
+      const obstacle = derivesResolver(service) ? describeLanRoute(from[0]!) : undefined;
+      if (obstacle !== undefined && !reported.has(obstacle))
+        yield defaultRouteFinding(situation, { from, to }, obstacle);
+      reported.add(obstacle);
+      if (isNew({ from, to })) yield* warnOfLimits(situation, { from, to });
     }
   }
 }
@@ -46,14 +56,14 @@ const isNew = ({ from, to }: Separation): boolean => [...from, ...to].some(({ co
 const textOf = ({ service }: Site): string => `${settingsTextOf(service)}\n${inlineConfigsOf(service)}`;
 
 /** A variable may be meant for another service, so only a dependency makes the call certain. */
-function findingsFor(situation: Situation, { from, to }: Separation): string[] {
+function findingFor(situation: Situation, { from, to }: Separation, text: string): Finding {
   const dependency = from[0]!.service.dependencies.find(({ name }) => name === to[0]!.service.name);
   const need = dependency === undefined ? 'named' : dependency.isRequired ? 'declared' : 'possible';
   const isRefused = from.some((site) => isError(situation, groundOfCall(situation, { from: site, to, need })));
-  return isRefused ? situation.refusals : situation.warnings;
+  return refusalOrWarning(isRefused, text);
 }
 
-function checkLocalNames(situation: Situation, separation: Separation): void {
+function* checkLocalNames(situation: Situation, separation: Separation): Findings {
   const { from, to } = separation;
   const [caller, callee] = [from[0]!.service, to[0]!.service];
   const linked = (caller.definition.links ?? []).flatMap((link) => {
@@ -67,23 +77,24 @@ function checkLocalNames(situation: Situation, separation: Separation): void {
   const remedy = `Use the name ${callee.name} instead, or give ${caller.name} the same hosts:\n  ${hostsLine(to)}`;
   const used = names.find((name) => mentionsOf(textOf(from[0]!), name).length > 0);
   if (used !== undefined) {
-    findingsFor(situation, separation).push(
+    yield findingFor(
+      situation,
+      separation,
       `${caller.name} on ${hostNames(from)} calls ${used}, which leads to ${callee.name} only on ${hostNames(to)}. ${remedy}`,
     );
   }
 }
 
-function checkDefaultRoute(situation: Situation, { from, to }: Separation): void {
+function defaultRouteFinding(situation: Situation, { from, to }: Separation, obstacle: string): Finding {
   const site = from[0]!;
-  const obstacle = derivesResolver(site.service) ? describeLanRoute(site) : undefined;
-  if (obstacle === undefined || [...situation.refusals, ...situation.warnings].some((text) => text.endsWith(obstacle)))
-    return;
-  findingsOf(situation, groundOfCall(situation, { from: site, to, need: 'named' })).push(
+  return findingOn(
+    situation,
+    groundOfCall(situation, { from: site, to, need: 'named' }),
     `${site.service.name} on ${hostNames(from)} and ${to[0]!.service.name} on ${hostNames(to)} cannot call each other by name, because ${obstacle}`,
   );
 }
 
-function checkUdp(situation: Situation, separation: Separation): void {
+function* checkUdp(situation: Situation, separation: Separation): Findings {
   const { from, to } = separation;
   const [caller, callee] = [from[0]!.service, to[0]!.service];
   const [udp, tcp] = [declaredPortsOf(to[0]!, 'udp'), declaredPortsOf(to[0]!, 'tcp')];
@@ -99,11 +110,13 @@ function checkUdp(situation: Situation, separation: Separation): void {
     mentionsOf(text, callee.name).length > 0 ||
     caller.dependencies.some(({ name }) => name === callee.name);
   if (isCalled) {
-    findingsFor(situation, separation).push(
+    yield findingFor(
+      situation,
+      separation,
       `${caller.name} on ${hostNames(from)} sends UDP to ${callee.name}, but calls between hosts carry only TCP. Give ${caller.name} the same hosts:\n  ${hostsLine(to)}`,
     );
   } else if (udp.length > 0 && mayBeCalled && isNew(separation)) {
-    situation.warnings.push(
+    yield warning(
       `Only the containers on ${hostNames(to)} reach ${callee.name} by name on UDP port ${formatPorts(udp)}, because calls between hosts carry only TCP. A service that sends to it needs this line:\n  ${hostsLine(to)}`,
     );
   }
@@ -112,23 +125,22 @@ function checkUdp(situation: Situation, separation: Separation): void {
 export const formatPorts = (ports: readonly number[]): string =>
   ports.slice(0, listedMax).join(', ') + (ports.length > listedMax ? ` and ${ports.length - listedMax} more` : '');
 
-function warnOfLimits(situation: Situation, { from, to }: Separation): void {
-  const { warnings } = situation;
+function* warnOfLimits(situation: Situation, { from, to }: Separation): Findings {
   const [caller, { name }] = [from[0]!.service, to[0]!.service];
   const { omitted } = derivedPortsOf(to[0]!);
   if (omitted.length > 0) {
-    warnings.push(
+    yield warning(
       `${name} declares more ports than its label can list, so other hosts cannot reach port ${formatPorts(omitted)}. List those that they call in this label:\n  SERVICE_CLUSTER_PORTS: "${omitted[0]}/private"`,
     );
   }
   const ownName = settingsOf(to[0]!).get('name');
   if (ownName !== undefined && caller.dependencies.some((each) => each.name === name)) {
-    warnings.push(
+    yield warning(
       `SERVICE_NAME keeps the name ${name} on its own host. If another host calls it, replace that label with:\n  SERVICE_ALIAS: ${ownName}`,
     );
   }
   for (const site of from.filter((each) => caller.definition.dns !== undefined && !mayUseAgent(situation, each))) {
-    warnings.push(
+    yield warning(
       `The "dns" of ${caller.name} does not resolve the services on other hosts. If it calls one, remove that setting, or put the agent first:\n  ${resolverLine(site)}`,
     );
   }

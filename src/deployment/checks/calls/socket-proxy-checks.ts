@@ -3,16 +3,21 @@ import { methodOf } from '../../decisions/actions/method.ts';
 import { mentionsOf, settingsTextOf } from '../../decisions/calls/mentions.ts';
 import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
 import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
-import { findingsOf } from '../../decisions/severity.ts';
 import type { Container, Host } from '../../input/hosts.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Finding, findingOn, type Findings, warning } from '../finding.ts';
 import { hasLabel, labelsOf, traefikAdvice } from './traefik-labels.ts';
 
 interface ProxyKind {
   /** Matches the proxy's name, image or command. */
   readonly program: RegExp;
   readonly hasRoute: (service: Service) => boolean;
+}
+
+interface ProxyFinding extends Finding {
+  /** Whether its advice gives the proxy the label `traefik.enable`. */
+  readonly advisesEnabling?: boolean;
 }
 
 const traefik: ProxyKind = {
@@ -32,15 +37,22 @@ const kinds: readonly ProxyKind[] = [
 const hasSocket = ({ mounts }: Service | Container): boolean =>
   mounts.some(({ source }) => /\/(?:docker|podman)\.sock$|^(?:\/var)?\/run\/?$/.test(source));
 
-export function checkSocketProxies(situation: Situation, placements: readonly Placement[]): void {
+export function* checkSocketProxies(situation: Situation, placements: readonly Placement[]): Findings {
   const instances = instancesOf(situation, placements).filter((sites) => sites.length > 0);
   const isPlaced = (sites: readonly Site[]): boolean => placements.some(({ targets }) => targets === sites);
   for (const kind of kinds) {
     const proxies = proxiesOf(kind, instances);
+    let hasAdvisedEnabling = false;
     for (const sites of instances.filter((each) => kind.hasRoute(each[0]!.service) && !proxies.includes(each))) {
       const placement = placements.find(({ targets }) => targets === sites);
-      if (proxies.length === 0 && placement !== undefined) checkForeignProxy(situation, kind, placement);
-      else if (proxies.length > 0 && [sites, ...proxies].some(isPlaced)) checkOwnProxy(situation, kind, proxies, sites);
+      if (proxies.length === 0 && placement !== undefined) yield* checkForeignProxy(situation, kind, placement);
+      else if (proxies.length > 0 && [sites, ...proxies].some(isPlaced)) {
+        const findings: readonly ProxyFinding[] = [
+          ...checkOwnProxy(situation, kind, proxies, sites, hasAdvisedEnabling),
+        ];
+        hasAdvisedEnabling ||= findings.some(({ advisesEnabling }) => advisesEnabling);
+        yield* findings;
+      }
     }
   }
 }
@@ -76,12 +88,13 @@ function proxiesOf({ program }: ProxyKind, instances: readonly (readonly Site[])
   return instances.filter((sites) => isProxy(sites[0]!.service));
 }
 
-function checkOwnProxy(
+function* checkOwnProxy(
   situation: Situation,
   kind: ProxyKind,
   proxies: readonly (readonly Site[])[],
   sites: readonly Site[],
-): void {
+  hasAdvisedEnabling: boolean,
+): Iterable<ProxyFinding> {
   const { service } = sites[0]!;
   const isApart = (from: readonly Site[]) => (site: Site) => !from.some(({ host }) => host === site.host);
   const hasOwnRoute = (proxy: readonly Site[]): boolean =>
@@ -92,45 +105,47 @@ function checkOwnProxy(
   const proxy = proxies.find((each) => !each.some(isApart(sites))) ?? proxies[0]!;
   const blind = proxy.filter(isApart(sites));
   const { name } = proxy[0]!.service;
-  const isEnabled =
-    labelsOf(proxy[0]!.service).get('traefik.enable') === 'true' ||
-    [...situation.refusals, ...situation.warnings].some((text) => text.includes('traefik.enable: '));
+  const isEnabled = labelsOf(proxy[0]!.service).get('traefik.enable') === 'true' || hasAdvisedEnabling;
   const labels = kind === traefik ? traefikAdvice(sites[0]!, name, isEnabled) : '';
   const remedy = `Give ${service.name} the same hosts:\n  ${hostsLine(proxy)}`;
   if (blind.length > 0) {
     // A proxy that also reads the catalog may get the route from there.
     const readsCatalog = /consulcatalog/i.test(settingsTextOf(proxy[0]!.service));
-    findingsOf(situation, readsCatalog ? 'hint' : 'guess').push(
-      `${name} on ${hostNames(blind)} reads its routes from the Docker socket, so it has none to ${service.name} on ${hostNames(sites)}. ${remedy}${labels}`,
-    );
-  } else warnOfLocalRoutes(situation, kind, sites, (site) => !isApart(proxy)(site));
+    const text = `${name} on ${hostNames(blind)} reads its routes from the Docker socket, so it has none to ${service.name} on ${hostNames(sites)}. ${remedy}${labels}`;
+    yield {
+      ...findingOn(situation, readsCatalog ? 'hint' : 'guess', text),
+      advisesEnabling: labels !== '' && !isEnabled,
+    };
+  } else yield* warnOfLocalRoutes(situation, kind, sites, (site) => !isApart(proxy)(site));
 }
 
 /** A proxy of another project is known only by its container. */
-function checkForeignProxy(situation: Situation, kind: ProxyKind, { service, targets, leaving }: Placement): void {
+function* checkForeignProxy(situation: Situation, kind: ProxyKind, { service, targets, leaving }: Placement): Findings {
   const proxyOn = ({ containers }: Host): Container | undefined =>
     containers.find((each) => each.project !== situation.project.name && isProxyContainer(kind, each));
   const isSeen = ({ host }: Site): boolean => proxyOn(host) !== undefined;
   const left = leaving.filter(isSeen);
   if (left[0] !== undefined && !targets.some(isSeen)) {
     const { host } = left[0];
-    findingsOf(situation, 'guess').push(
+    yield findingOn(
+      situation,
+      'guess',
       `${proxyOn(host)!.name} on ${host.name} reads its routes from the Docker socket, so it would lose the one to ${service.name}. Keep ${service.name} there:\n  ${hostsLine(left)}`,
     );
-  } else if (situation.hosts.some(proxyOn)) warnOfLocalRoutes(situation, kind, targets, isSeen);
+  } else if (situation.hosts.some(proxyOn)) yield* warnOfLocalRoutes(situation, kind, targets, isSeen);
 }
 
 /** Such a proxy knows neither the other hosts' replicas nor the agent's checks. */
-function warnOfLocalRoutes(
+function* warnOfLocalRoutes(
   situation: Situation,
   kind: ProxyKind,
   sites: readonly Site[],
   isSeen: (site: Site) => boolean,
-): void {
+): Findings {
   const { name, definition } = sites[0]!.service;
   const unseen = sites.filter((site) => !isSeen(site));
   if (unseen.some(({ containers }) => containers.length === 0)) {
-    situation.warnings.push(
+    yield warning(
       `The proxy reads its routes from the Docker socket of its own host, so it sends no requests to ${name} on ${hostNames(unseen)}.`,
     );
   }
@@ -139,7 +154,7 @@ function warnOfLocalRoutes(
     site.containers.some(({ isOutdated, health }) => isOutdated && health === undefined) &&
     methodOf(situation, site) === 'overlap';
   if (kind === traefik && definition.healthcheck === undefined && sites.filter(isSeen).some(startsUnchecked)) {
-    situation.warnings.push(
+    yield warning(
       `Traefik reads the Docker socket, so it sends requests to a new container of ${name} before that is ready. Give ${name} a "healthcheck".`,
     );
   }

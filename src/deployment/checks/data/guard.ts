@@ -5,35 +5,34 @@ import { isMountedBy, otherPlaceOf, stateOf } from '../../decisions/data/places.
 import type { Placement } from '../../decisions/placement/placement.ts';
 import { roleLine } from '../../input/block.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Finding, type Findings, refusal, warning } from '../finding.ts';
 import { splitsOf, surplusInstance } from './instances.ts';
 import { arrivalAdvice, type Loss, lossOf } from './losses.ts';
 
 const formatLoss = ({ text, remedy }: Loss): string => `${text} ${remedy}`;
 
-export function guardData(situation: Situation, placement: Placement, all: readonly Placement[]): void {
-  const { request, refusals, warnings } = situation;
+export function* guardData(situation: Situation, placement: Placement, all: readonly Placement[]): Findings {
+  const { request } = situation;
   const isConfirmed = request.confirmedVolumes.includes(placement.service.name);
   const changes = changesOf(situation, placement);
   // A refusal must name all that a confirmation would allow, so it waits for the lists of files.
-  if (situation.phase === 'preparation' && situation.workstation.listsContents && changes.some(dependsOnFiles)) return;
+  if (situation.phase === 'preparation' && situation.script.listsContents && changes.some(dependsOnFiles)) return;
   const losses = changes.flatMap((change) => lossOf(situation, change) ?? []);
   const refused = losses.filter(({ isRefused }) => isRefused);
   const surplus = surplusInstance(situation, placement);
   const splits = splitsOf(situation, placement, all);
   const split = splits.find(({ isRefused }) => isRefused);
-  const refuse = (texts: readonly string[], causes: readonly Loss[]): void => {
-    refusals.push([...new Set(texts), confirmationAdvice(situation, placement, causes)].join('\n'));
-  };
+  const refuse = (texts: readonly string[], causes: readonly Loss[]): Finding =>
+    refusal([...new Set(texts), confirmationAdvice(situation, placement, causes)].join('\n'));
 
   if (isConfirmed || (surplus ?? refused[0] ?? split) === undefined) {
-    const findings = [...losses, ...remoteDataOf(situation, placement, true)];
-    warnings.push(
-      ...findings.map((each) => `${each.isRefused ? 'Allowed by --confirm-volumes: ' : ''}${formatLoss(each)}`),
-      ...(isConfirmed && findings.length > 0 ? [] : splits.map(({ text }) => text)),
-    );
-  } else if (surplus !== undefined) refuse([surplus], []);
+    const allowed = [...losses, ...remoteDataOf(situation, placement, true)];
+    for (const each of allowed)
+      yield warning(`${each.isRefused ? 'Allowed by --confirm-volumes: ' : ''}${formatLoss(each)}`);
+    if (!isConfirmed || allowed.length === 0) yield* splits.map(({ text }) => warning(text));
+  } else if (surplus !== undefined) yield refuse([surplus], []);
   else if (refused.length > 0)
-    refuse(
+    yield refuse(
       losses.map(formatLoss),
       losses.filter(({ isRefused, arrival }) => isRefused || arrival === 'empty'),
     );
@@ -41,7 +40,7 @@ export function guardData(situation: Situation, placement: Placement, all: reado
     // A copy is no remedy for two instances that keep running.
     const isMove = placement.targets.length === 1 && placement.sites.every(({ containers }) => containers.length === 0);
     const remote = isMove && !splits.some(({ isShared }) => isShared) ? remoteDataOf(situation, placement, false) : [];
-    refuse([split!.text, ...remote.map(formatLoss)], remote);
+    yield refuse([split!.text, ...remote.map(formatLoss)], remote);
   }
 }
 

@@ -10,6 +10,7 @@ import type { Contents } from '../../input/contents.ts';
 import type { Host } from '../../input/hosts.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { whenLacking } from '../../script/released-scripts.ts';
 import { copyAdvice } from './copy-commands.ts';
 
 export interface Loss {
@@ -95,14 +96,14 @@ function roleAdvice({ old, next }: ComparedChange): string {
     : `To keep the host's file, give its path:\n  file: ${old.location}`;
 }
 
-function unexaminedLoss({ workstation }: Situation, change: ComparedChange): Loss {
+function unexaminedLoss({ script }: Situation, change: ComparedChange): Loss {
   const { old, next } = change;
-  const cause = workstation.listsContents ? 'They could not be listed.' : 'A newer cluster.sh would compare them.';
+  const cause = script.listsContents ? 'They could not be listed.' : whenLacking.listsContents.forComparison;
   return {
     text: `${describe(change)} It may lose files that only the host has. ${cause}`,
     // The two paths may be one directory, so no command is safe.
     remedy: next.isCopied ? roleAdvice(change) : `To keep the present files, write ${old.location} in the file.`,
-    isRefused: leavesOwnData(change) && workstation.listsContents,
+    isRefused: leavesOwnData(change) && script.listsContents,
   };
 }
 

@@ -4,27 +4,29 @@ import { formatFullList } from '../../../views/index.ts';
 import { isAbsentFile } from '../../decisions/data/places.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
-import { findingsOf } from '../../decisions/severity.ts';
+import { isError } from '../../decisions/severity.ts';
 import { roleLine } from '../../input/block.ts';
 import { overlap, pathWithin } from '../../input/data-names.ts';
 import type { ContainerMount } from '../../input/hosts.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { whenLacking } from '../../script/released-scripts.ts';
+import { findingOn, type Findings, refusal, refusalOrWarning, warning } from '../finding.ts';
 import { uploadCommand } from './copy-commands.ts';
 
 const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
   containers.flatMap(({ mounts }) => mounts);
 
-export function checkRelativePaths(situation: Situation, placement: Placement): void {
-  const { request, refusals } = situation;
+export function* checkRelativePaths(situation: Situation, placement: Placement): Findings {
+  const { request } = situation;
   const { service, targets, leaving } = placement;
   for (const mount of targets.length > 0 ? service.mounts : []) {
-    const { relativePath, source, refusal, data } = mount;
-    if (refusal !== undefined) refusals.push(refusal);
+    const { relativePath, source, data } = mount;
+    if (mount.refusal !== undefined) yield refusal(mount.refusal);
     else if (relativePath !== undefined && !mount.isCopied && (data ?? mount.unknownContent) === undefined)
-      checkHostPath(situation, placement, mount);
-    if (mount.isCopied && mount.isAbsent && refusal === undefined) {
-      refusals.push(
+      yield* checkHostPath(situation, placement, mount);
+    if (mount.isCopied && mount.isAbsent && mount.refusal === undefined) {
+      yield refusal(
         `${service.name} mounts ${relativePath}, which does not exist here. Create it, or correct the path. If only its host has it, state its role:\n  ${roleLine('data', relativePath!)}`,
       );
     }
@@ -33,7 +35,9 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
       leaving.some((site) => mountsOf(site).some(({ target }) => target === mount.target)) &&
       !request.confirmedVolumes.includes(service.name);
     if (data && isAbsentFile(mount) && !isMoved && targets.some(({ host }) => !host.volumes.has(source))) {
-      findingsOf(situation, 'guess').push(
+      yield findingOn(
+        situation,
+        'guess',
         `${relativePath} does not exist, so it becomes a directory, although it has the name of a file. Create the file or the directory, even if it stays empty.`,
       );
     }
@@ -41,7 +45,7 @@ export function checkRelativePaths(situation: Situation, placement: Placement): 
 }
 
 /** One refusal covers all such paths, so that its advice appears once. */
-export function checkUnknownContents({ refusals }: Situation, placements: readonly Placement[]): void {
+export function* checkUnknownContents(placements: readonly Placement[]): Findings {
   const all = placements.flatMap(({ service, targets: [site] }) =>
     service.mounts.flatMap((mount) =>
       site && mount.unknownContent ? { ...mount, ...mount.unknownContent, site } : [],
@@ -74,14 +78,14 @@ export function checkUnknownContents({ refusals }: Situation, placements: readon
   const commands = firstUses.map(({ source, dataName, isFile, site: { host } }) =>
     uploadCommand(source, { host, location: posix.join(host.dataRoot ?? '', dataName) }, isFile),
   );
-  refusals.push(
+  yield refusal(
     `The content of ${formatFullList(paths)} may be configuration or a local database, because it is mounted for writing, and ${cause}.${inUse.join('')}\nState the role of each path. What the services only read is copied at each deployment:\n  ${roleLine('copy', ...paths)}\nWhat they write is data:\n  ${roleLine('data', ...paths)}\nData starts without your untracked files. To take them along, first copy them to its host:${linesOf(commands)}${[...new Set(moves)].join('')}`,
   );
 }
 
 /** Docker would create the workstation's path on the host, as an empty directory. */
-function checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): void {
-  const { project, workstation, refusals } = situation;
+function* checkHostPath(situation: Situation, { service, targets }: Placement, mount: Mount): Findings {
+  const { project, script } = situation;
   const hasPath = (site: Site): boolean =>
     mount.existing
       ? [...site.host.dataLinks.values()].some((target) => overlap(target, mount.source)) ||
@@ -101,14 +105,12 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   const path =
     (mount.existing ? mount : current)?.source ??
     `/srv/${project.name}/${mount.relativePath!.replace(/^(?:(?:\.{1,2}|~)(?:\/|$))+/, '')}`;
-  if (project.block !== undefined && mount.section === undefined && !workstation.hasCurrentScript) {
-    refusals.push(
-      `${service.name} mounts ${mount.relativePath} for writing, which needs a newer cluster.sh. Update the clone. If the service only reads it, you can add ":ro" instead:\n  - ${mount.relativePath}:${mount.target}:ro`,
-    );
+  if (project.block !== undefined && mount.section === undefined && !script.keepsPathsAsData) {
+    yield refusal(whenLacking.keepsPathsAsData(service.name, mount.relativePath!, mount.target));
     return;
   }
   if (mount.existing && mount.statedRole === undefined && lacking.length === targets.length) {
-    refusals.push(
+    yield refusal(
       `${service.name} mounts ${mount.relativePath}, which is ${path} on another host and is not copied to ${hostNames(lacking)}. To move it, state its role. The next plan then has the command that copies it:\n  ${roleLine('data', mount.relativePath!)}`,
     );
     return;
@@ -121,29 +123,30 @@ function checkHostPath(situation: Situation, { service, targets }: Placement, mo
   }[mount.section ?? 'service'];
   const leavesData = lacking.flatMap(mountsOf).some(({ target, holdsData }) => target === mount.target && holdsData);
   const isDerived = project.block !== undefined && mount.section === undefined;
-  (leavesData || isDerived ? refusals : findingsOf(situation, 'declared')).push(
+  yield refusalOrWarning(
+    leavesData || isDerived || isError(situation, 'declared'),
     `${service.name} mounts ${mount.relativePath}, which is a path on ${mount.existing ? 'another host' : 'this workstation'} and is not copied to ${hostNames(lacking)}. ${remedy}`,
   );
 }
 
 /** Compose replaces `${HOME}` on the workstation. This is no refusal, because the user may have the same directory on the host. */
-export function warnOfHomeDirectory({ project, warnings }: Situation, { service, targets }: Placement): void {
+export function* warnOfHomeDirectory({ project }: Situation, { service, targets }: Placement): Findings {
   const added = targets.filter(({ containers }) => containers.length === 0);
   for (const { source, relativePath } of added.length > 0 ? service.mounts : []) {
     if (relativePath !== undefined || !source.startsWith(`${project.homeDirectory}/`)) continue;
-    warnings.push(
+    yield warning(
       `${service.name} mounts ${source}, which is in your home directory on this workstation. It gets that path of ${hostNames(added)}, and no file is copied.`,
     );
   }
 }
 
 /** Data that could not be listed may exist, so its service must not start empty on another host. */
-export function checkDataListings({ workstation, hosts, refusals }: Situation, { service, targets }: Placement): void {
+export function* checkDataListings({ workstation, hosts }: Situation, { service, targets }: Placement): Findings {
   if (!service.mounts.some(({ data }) => data !== undefined)) return;
   const isNew = targets.some(({ containers }) => containers.length === 0);
   for (const { name, dataRoot } of isNew ? hosts : targets.map(({ host }) => host)) {
     if (dataRoot !== undefined) continue;
-    refusals.push(
+    yield refusal(
       `A container of the agent's image could not list the data on ${name}. Find the cause with:\n  ${workstation.hostCommand} cli -host=${name} doctor`,
     );
   }

@@ -1,6 +1,7 @@
 /** Checks the stated roles of relative paths, and warns where a role has an effect that the user may not expect. */
 import { formatFullList, shellQuote } from '../../../views/index.ts';
 import { locationOf } from '../../decisions/data/places.ts';
+import type { Copies } from '../../decisions/paths/copies.ts';
 import { projectPathOf } from '../../decisions/paths/relative-paths.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
@@ -8,12 +9,14 @@ import { blockKey, roleLine } from '../../input/block.ts';
 import { agentImageOf } from '../../input/hosts.ts';
 import type { Mount, Ownership } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { whenLacking } from '../../script/released-scripts.ts';
+import { type Findings, refusal, reservation, warning } from '../finding.ts';
 
 /** The project must still have the mounts as they are written. */
-export function checkStatedRoles({ request, workstation, project, refusals, warnings }: Situation): void {
+export function* checkStatedRoles({ request, script, workstation, project }: Situation): Findings {
   const stated = project.block?.paths;
   if (stated === undefined || stated.size === 0 || request.removal === 'application') return;
-  if (!workstation.listsContents) refusals.push(`${blockKey}.paths needs a newer cluster.sh. Update the clone.`);
+  if (!script.listsContents) yield refusal(whenLacking.listsContents.forRoles);
   const mounts = [...project.services.values()]
     .flatMap((service) => service.mounts)
     .filter((each) => each.relativePath);
@@ -22,12 +25,12 @@ export function checkStatedRoles({ request, workstation, project, refusals, warn
     const path = projectPathOf(workstation, mount);
     unused.delete(path);
     if (mount.key === undefined || stated.get(path) !== 'data') continue;
-    refusals.push(
+    yield refusal(
       `${path} has the role "data", but the file of a config or a secret is always a copy. Give ${mount.key} its absolute path on the host, or mount ${path} under "volumes".`,
     );
   }
   for (const path of unused) {
-    warnings.push(
+    yield warning(
       `The role of ${path} in ${blockKey}.paths has no effect, because no active service mounts exactly that path.`,
     );
   }
@@ -39,27 +42,26 @@ function unstatedPathsOf(placements: readonly Placement[], matches: (mount: Moun
   return [...new Set(mounts.filter((each) => !each.statedRole && matches(each)).map((each) => each.relativePath!))];
 }
 
-/** @returns the sentence with which the last line names these paths. */
-export function warnOfUndeliveredContent({ warnings }: Situation, placements: readonly Placement[]): readonly string[] {
+export function* warnOfUndeliveredContent(placements: readonly Placement[]): Findings {
   const paths = unstatedPathsOf(placements, ({ localContent, isCopied }) => localContent !== undefined && !isCopied);
   for (const path of paths) {
-    warnings.push(
+    yield warning(
       `${path} is data on its host, so your edits of it are not deployed. State its role, as "data" to keep it so, or as "copy" to deploy your files read-only:\n  ${roleLine('data', path)}`,
     );
   }
-  return paths.length > 0 ? [`The local content of ${formatFullList(paths)} was not deployed.`] : [];
+  if (paths.length > 0) yield reservation(`The local content of ${formatFullList(paths)} was not deployed.`);
 }
 
-export function warnOfReadOnlyDirectories({ warnings }: Situation, placements: readonly Placement[]): void {
+export function* warnOfReadOnlyDirectories(placements: readonly Placement[]): Findings {
   for (const path of unstatedPathsOf(placements, ({ wasWritable, isFile }) => wasWritable && !isFile)) {
-    warnings.push(
+    yield warning(
       `${path} is mounted for writing, but is a read-only copy, because Git tracks its files. State its role, as "data" if a service writes there, or else as "copy":\n  ${roleLine('data', path)}`,
     );
   }
 }
 
 /** Docker Desktop hides the owner of a path, so the same file works there. */
-export function warnOfUnwritableData({ warnings }: Situation, { service, targets }: Placement): void {
+export function* warnOfUnwritableData({ service, targets }: Placement): Findings {
   for (const site of targets) {
     const { host } = site;
     const user = service.definition.user || (host.images.get(service.image)?.user ?? '');
@@ -70,7 +72,7 @@ export function warnOfUnwritableData({ warnings }: Situation, { service, targets
       // Only the service's own image knows the number of a name.
       const isNumeric = /^[\d:]+$/.test(user);
       const image = isNumeric ? agentImageOf(host) : service.image;
-      warnings.push(
+      yield warning(
         `${mount.relativePath} is created on ${host.name} with the owner ${uid}:${gid} and the mode ${mode.toString(8)}, so ${service.name}, which runs as ${user}, ${isNumeric || uid === 0 ? 'cannot' : 'may be unable to'} write to it. Once it exists, this changes its owner:\n  docker -H ssh://${host.name} run --rm -u 0 -v ${shellQuote(`${locationOf(host, mount)}:/data`)} --entrypoint chown ${shellQuote(image)} -R ${shellQuote(user)} /data`,
       );
     }
@@ -83,4 +85,12 @@ function canWrite({ service }: Site, user: string, { mode, uid, gid }: Ownership
   if (name === String(uid)) return (mode & 0o200) !== 0;
   const isInGroup = [group, ...(service.definition.group_add ?? [])].map(String).includes(String(gid));
   return (mode & (isInGroup ? 0o020 : 0o002)) !== 0;
+}
+
+export function* warnOfKeptModes(copies: Copies): Findings {
+  for (const { relativePath } of [...copies.values()].filter(({ hasStricterModes }) => hasStricterModes)) {
+    yield warning(
+      `The copy of ${relativePath} keeps its modes, with which fewer users can read it than here. To apply yours, roll its service out with --force-recreate.`,
+    );
+  }
 }

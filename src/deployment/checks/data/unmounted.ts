@@ -8,14 +8,15 @@ import { roleLine } from '../../input/block.ts';
 import { isDataName, overlap, pathWithin } from '../../input/data-names.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Findings, warning } from '../finding.ts';
 
-export function warnOfUnmountedData(situation: Situation, { service, targets }: Placement): void {
+export function* warnOfUnmountedData(situation: Situation, { service, targets }: Placement): Findings {
   for (const site of targets) {
     const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
     for (const mount of service.mounts) {
       const texts = [dataBehindCopy(site, mount)];
       if (!current.has(mount.target)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
-      situation.warnings.push(...texts.filter((text) => text !== undefined));
+      yield* texts.filter((text) => text !== undefined).map(warning);
     }
   }
 }
@@ -60,7 +61,7 @@ function dataUnderOtherName({ project }: Situation, { host }: Site, mount: Mount
 }
 
 /** Only its container may show where the data of a relative path is, so a deployment after a removal may not find it. */
-export function warnOfRemainingPaths({ warnings }: Situation, { service, leaving }: Placement): void {
+export function* warnOfRemainingPaths({ service, leaving }: Placement): Findings {
   for (const { host, containers } of service.replicas === 0 ? leaving : []) {
     const mounts = containers.flatMap(({ directory, mounts: all }) => all.map((mount) => ({ ...mount, directory })));
     for (const { source, location, target, directory } of mounts.filter((each) => !isCopy(each))) {
@@ -68,7 +69,7 @@ export function warnOfRemainingPaths({ warnings }: Situation, { service, leaving
       const path = service.mounts.find((each) => each.target === target)?.relativePath ?? (part && `./${part}`);
       const isFoundAgain = !location.startsWith('/') || location === `${host.copies?.root}/${source}`;
       if (path === undefined || isFoundAgain) continue;
-      warnings.push(
+      yield warning(
         `The data of ${path} stays in ${location} on ${host.name}. If a later plan shows another place, write that path in the file.`,
       );
     }

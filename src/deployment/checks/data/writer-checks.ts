@@ -10,6 +10,7 @@ import type { Container, ContainerMount } from '../../input/hosts.ts';
 import { repositoryOf } from '../../input/images.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { type Findings, refusal, warning } from '../finding.ts';
 
 /** Stores often share the directories of their sockets, settings, logs and backups. */
 const auxiliaryTarget = /^\/(?:etc|run|tmp|var\/(?:log|run))(?:\/|$)|initdb|archive|backup|dump|cert|ssl|script/;
@@ -45,18 +46,22 @@ function writersOf(site: Site): readonly Writer[] {
   );
 }
 
-export function checkWriters(situation: Situation, { service, targets }: Placement, all: readonly Placement[]): void {
+export function* checkWriters(
+  situation: Situation,
+  { service, targets }: Placement,
+  all: readonly Placement[],
+): Findings {
   for (const site of service.isJob ? [] : targets) {
     const isStore = runsStore(situation.project, site);
-    if (isStore && situation.request.isTask === true) checkTask(situation, site);
-    else if (isStore) warnOfDeclaredWriters(situation, site, all);
-    if (!isActive(site)) checkFormerServices(situation, site, all, isStore && situation.request.isTask !== true);
+    if (isStore && situation.request.isTask === true) yield* checkTask(situation, site);
+    else if (isStore) yield* warnOfDeclaredWriters(situation, site, all);
+    if (!isActive(site)) yield* checkFormerServices(situation, site, all, isStore && situation.request.isTask !== true);
   }
 }
 
 /** The containers of a renamed service or project keep running under their former names. */
-function checkFormerServices(situation: Situation, site: Site, all: readonly Placement[], isStore: boolean): void {
-  const { request, project, refusals, warnings } = situation;
+function* checkFormerServices(situation: Situation, site: Site, all: readonly Placement[], isStore: boolean): Findings {
+  const { request, project } = situation;
   const { service, host } = site;
   const leaving = all.flatMap((each) => each.leaving);
   const stoppedFirst = predecessorsOf(site, leaving).map((each) => each.service.name);
@@ -77,8 +82,8 @@ function checkFormerServices(situation: Situation, site: Site, all: readonly Pla
       ? 'add --remove-orphans'
       : `remove its former containers first:\n  ${docker} stop ${names} && ${docker} rm ${names}`;
   // The stores of two projects may use different parts of one directory.
-  if (request.confirmedVolumes.includes(service.name) && !stores.some(isOwn)) warnings.push(risk);
-  else refusals.push(`${risk} If you have renamed the ${isOwn(former[0]) ? 'service' : 'project'}, ${remedy}`);
+  if (request.confirmedVolumes.includes(service.name) && !stores.some(isOwn)) yield warning(risk);
+  else yield refusal(`${risk} If you have renamed the ${isOwn(former[0]) ? 'service' : 'project'}, ${remedy}`);
 }
 
 function mayBeRenamed({ request, project }: Situation, { container, old, next }: Writer): boolean {
@@ -104,7 +109,7 @@ function isFormerStore({ project }: Situation, site: Site, { container, old, nex
 }
 
 /** Plain Compose runs these containers together too, and the planner cannot see what a one-off container does. */
-function warnOfDeclaredWriters({ project, warnings }: Situation, site: Site, all: readonly Placement[]): void {
+function* warnOfDeclaredWriters({ project }: Situation, site: Site, all: readonly Placement[]): Findings {
   const { service, host } = site;
   for (const mount of storeDataOf(site)) {
     const isTwin = (other: Site): boolean =>
@@ -117,7 +122,7 @@ function warnOfDeclaredWriters({ project, warnings }: Situation, site: Site, all
     const twin = all.flatMap(({ targets }) => targets).find(isTwin);
     if (twin === undefined && service.replicas === 1) continue;
     const subject = twin ? `${service.name} and ${twin.service.name}` : `The replicas of ${service.name}`;
-    warnings.push(
+    yield warning(
       `${subject} share ${mount.relativePath ?? mount.source} on ${host.name}. Two servers corrupt the data of a store, so give each its own volume.`,
     );
   }
@@ -125,7 +130,7 @@ function warnOfDeclaredWriters({ project, warnings }: Situation, site: Site, all
     ? undefined
     : ownWritersOf(site).find(({ container }) => container.name.includes('-run-'));
   if (task === undefined) return;
-  warnings.push(
+  yield warning(
     `${service.name} starts while the one-off container ${task.container.name} on ${host.name} can write to ${task.old.source}.`,
   );
 }
@@ -139,15 +144,15 @@ const ownWritersOf = (site: Site): readonly Writer[] =>
   );
 
 /** Without a command, a one-off container of a store starts a second server. */
-function checkTask({ workstation, refusals, warnings }: Situation, site: Site): void {
+function* checkTask({ workstation }: Situation, site: Site): Findings {
   const { name } = site.service;
   const { taskCommand: words, appCommand } = workstation;
   const [writer] = ownWritersOf(site);
   if (writer === undefined) return;
   const risk = `a second server on ${writer.next.relativePath ?? writer.next.source} beside ${writer.container.name}, which corrupts the data`;
-  if (words === undefined) warnings.push(`Without a command of your own, ${name} starts ${risk}.`);
+  if (words === undefined) yield warning(`Without a command of your own, ${name} starts ${risk}.`);
   else if (startsServer(words)) {
-    refusals.push(
+    yield refusal(
       `This command would start ${risk}. Give ${name} another command, or run one in its container:\n  ${appCommand} exec ${name} COMMAND`,
     );
   }

@@ -1,16 +1,28 @@
-/** Finds the containers that an interrupted deployment has left, and the steps that return to a consistent state. */
+/** Finds the containers that an interrupted deployment has left, and decides how they return to a consistent state. */
 import type { Container } from '../../input/hosts.ts';
 import { restartPolicyOf } from '../../input/project.ts';
 import { isProven } from '../../input/verdicts.ts';
-import type { Step } from '../../script/step.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
 import { startsFirst } from './method.ts';
 
+/** What a kept container gets back. */
+interface Restoration {
+  readonly name: string;
+  readonly finalName: string | undefined;
+  readonly restartsAlways: boolean;
+}
+
 export interface Recovery {
-  readonly steps: readonly Step[];
-  /** The containers that remain after the steps. */
+  readonly discarded: readonly Container[];
+  readonly restorations: readonly Restoration[];
+  /** The containers that are put back into service, under their final names. */
+  readonly resumed: readonly Container[];
+  /** All containers that remain afterwards. */
   readonly containers: readonly Container[];
 }
+
+export const changesContainers = ({ discarded, restorations, resumed }: Recovery): boolean =>
+  discarded.length + restorations.length + resumed.length > 0;
 
 export const namesOf = (containers: readonly Container[]): string[] => containers.map(({ name }) => name);
 
@@ -26,38 +38,39 @@ const isAside = ({ service }: Site, { name }: Container): boolean =>
   name.endsWith(asideSuffix) && name !== service.definition.container_name;
 
 export function recover(site: Site): Recovery {
-  const { host, service, containers } = site;
+  const { service, containers } = site;
   const trials = trialsOf(site);
   const hasAside = containers.some((each) => isAside(site, each));
   const kept = containers.length > service.replicas || hasAside ? select(site) : containers;
   const discarded = [...trials, ...containers.filter((each) => !kept.includes(each))];
-  const steps: Step[] = [];
-  if (discarded.length > 0) steps.push(['remove', host.name, ...namesOf(discarded)]);
 
   // The previous version serves again first, so that it also serves if the new one is still broken.
   const wasStopped = hasAside || trials.length > 0 || (discarded.length > 0 && !isStateful(site) && !service.isJob);
-  const resumed = kept.filter(({ status, isDrained }) =>
-    status === 'exited' ? wasStopped : status === 'running' && isDrained,
-  );
+  const isResumed = ({ status, isDrained }: Container): boolean =>
+    status === 'exited' ? wasStopped : status === 'running' && isDrained;
 
-  const remaining = kept.map((container) => {
-    // Compose gives a replacement its final name after it has removed the previous container.
-    const wasAside = isAside(site, container);
-    const name = wasAside ? container.name.slice(0, -asideSuffix.length) : container.name.replace(/^[0-9a-f]{12}_/, '');
-    const restartsAlways = wasAside && restartPolicyOf(service) === 'always';
-    if (restartsAlways) steps.push(['set_restart', host.name, container.name, 'always']);
-    const isRenamed = name !== container.name && !kept.some((other) => other.name === name);
-    if (isRenamed) steps.push(['rename', host.name, container.name, name]);
-    return {
-      ...container,
-      ...(isRenamed && { name }),
-      ...(restartsAlways && { restartPolicy: 'always' }),
-      ...(resumed.includes(container) && { status: 'running', isServing: true }),
-    };
-  });
-  const resumedNames = namesOf(remaining.filter((_, index) => resumed.includes(kept[index]!)));
-  if (resumedNames.length > 0) steps.push(['resume', host.name, ...resumedNames]);
-  return { steps, containers: remaining };
+  const restorations = kept.map((container) => restorationOf(site, container, kept));
+  const remaining = kept.map((container, index) => ({
+    ...container,
+    name: restorations[index]!.finalName ?? container.name,
+    ...(restorations[index]!.restartsAlways && { restartPolicy: 'always' }),
+    ...(isResumed(container) && { status: 'running', isServing: true }),
+  }));
+  return {
+    discarded,
+    restorations: restorations.filter(({ finalName, restartsAlways }) => finalName !== undefined || restartsAlways),
+    resumed: remaining.filter((_, index) => isResumed(kept[index]!)),
+    containers: remaining,
+  };
+}
+
+function restorationOf(site: Site, container: Container, kept: readonly Container[]): Restoration {
+  // Compose gives a replacement its final name after it has removed the previous container.
+  const wasAside = isAside(site, container);
+  const name = wasAside ? container.name.slice(0, -asideSuffix.length) : container.name.replace(/^[0-9a-f]{12}_/, '');
+  const isRenamed = name !== container.name && !kept.some((other) => other.name === name);
+  const restartsAlways = wasAside && restartPolicyOf(site.service) === 'always';
+  return { name: container.name, finalName: isRenamed ? name : undefined, restartsAlways };
 }
 
 /** Selects the containers to keep if there are too many. */

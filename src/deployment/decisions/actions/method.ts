@@ -1,8 +1,7 @@
 /** Chooses how the containers of one service on one host are replaced. */
 import { mayBeJob } from '../../../host/registrator/index.ts';
-import { formatFullList } from '../../../views/index.ts';
 import { type Container, type ContainerMount, isFixedPort } from '../../input/hosts.ts';
-import { type Project, restartPolicyOf } from '../../input/project.ts';
+import { type Project, restartPolicyOf, type Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
 import { settingsOf } from '../placement/variables.ts';
@@ -18,17 +17,12 @@ import { storeEvidenceOf } from '../stores/recognition.ts';
  *   removes the old one.
  * - `recreate` is plain `docker compose up`, which cannot return to the old containers.
  */
-export type Method = 'overlap' | 'swap' | 'trial' | 'recreate';
+const methods = ['overlap', 'swap', 'trial', 'recreate'] as const;
+export type Method = (typeof methods)[number];
 
-/** The description of each method in the plan. */
-export const methodDescriptions: Readonly<Record<Method, string>> = {
-  overlap: 'replace without downtime',
-  swap: 'stop, then replace',
-  trial: 'stop, try, then replace',
-  recreate: 'recreate in place',
-};
+export const isMethod = (kind: string): kind is Method => methods.some((method) => method === kind);
 
-const updateConfigOf = ({ service }: Site): { readonly order?: string; readonly failure_action?: string } =>
+export const updateConfigOf = ({ service }: Site): { readonly order?: string; readonly failure_action?: string } =>
   service.definition.deploy?.update_config ?? {};
 
 export function methodOf(situation: Situation, site: Site): Method {
@@ -37,7 +31,7 @@ export function methodOf(situation: Situation, site: Site): Method {
   const { order } = updateConfigOf(site);
   if (reasonForCompose(situation.project, site) !== undefined || hasLostNetwork(site) || previousOf(site).length === 0)
     return 'recreate';
-  if (isStateful(site) && !situation.workstation.hasCurrentScript) return 'recreate';
+  if (isStateful(site) && !situation.script.setsAside) return 'recreate';
   if (startsFirst(site) && storeEvidenceOf(situation.project, site) === undefined) return 'overlap';
   if (isStateful(site) && !mayReturnWithData(site)) return 'recreate';
   const stopsFirst = isStateful(site) || (order === 'stop-first' && followsStatedLimits(situation));
@@ -53,7 +47,7 @@ export const startsFirst = (site: Site): boolean =>
   updateConfigOf(site).order === 'start-first' && exclusiveResourceOf(site) === undefined;
 
 /** Returns the setting for which only Compose itself can replace the containers. */
-function reasonForCompose({ services }: Project, { service }: Site): string | undefined {
+export function reasonForCompose({ services }: Project, { service }: Site): string | undefined {
   const isAttached = [...services.values()].some((each) =>
     each.dependencies.some((other) => other.isAttached && (each === service || other.name === service.name)),
   );
@@ -84,7 +78,7 @@ export function anonymousVolumesOf({ service, containers }: Site): readonly Cont
 const hasAnonymousVolume = (site: Site): boolean => anonymousVolumesOf(site).length > 0;
 
 /** Returns what two containers of the service cannot have at once. */
-function exclusiveResourceOf(site: Site): string | undefined {
+export function exclusiveResourceOf(site: Site): string | undefined {
   const { container_name: containerName, network_mode: mode, ports = [], networks = {} } = site.service.definition;
   if (containerName !== undefined) return 'a container_name';
   if (mode === 'host') return "the host's network";
@@ -115,41 +109,6 @@ export function hasAvoidableDowntime({ services }: Project, site: Site): boolean
   return isUndecided && canOverlap(site) && looksLikeServer;
 }
 
-/** Says so if a replacement cannot do what `deploy.update_config` asks for, or if that is a risk. */
-export function checkUpdateConfig(situation: Situation, site: Site, method: Method): void {
-  const { name, definition } = site.service;
-  const { order, failure_action: onFailure } = updateConfigOf(site);
-  const reason = reasonForCompose(situation.project, site);
-  const [againstOverlap, againstReturn] = [
-    reason ?? exclusiveResourceOf(site),
-    reason ?? (definition.post_start && 'a post_start hook'),
-  ];
-  const evidence = order === 'start-first' ? storeEvidenceOf(situation.project, site) : undefined;
-  if (evidence !== undefined) {
-    situation.warnings.push(
-      `${name} stops before its new version starts, despite "order: start-first", because two containers would corrupt the data of a store. It counts as a store because ${evidence}.`,
-    );
-  } else if (method === 'overlap') warnOfSharedData(situation, site);
-  else if (order === 'start-first' && againstOverlap !== undefined) {
-    situation.warnings.push(
-      `${name} stops before its new version starts, despite "order: start-first", because it has ${againstOverlap}.`,
-    );
-  }
-  if (onFailure === 'rollback' && method === 'recreate' && againstReturn !== undefined) {
-    situation.warnings.push(
-      `${name} cannot return to its previous containers, despite "failure_action: rollback", because it has ${againstReturn}.`,
-    );
-  }
-}
-
-function warnOfSharedData({ warnings }: Situation, { service: { name, mounts } }: Site): void {
-  const shared = mounts.filter(({ holdsData, source }) => holdsData && source !== '');
-  if (shared.length === 0) return;
-  warnings.push(
-    `The old and the new containers of ${name} write to ${formatFullList(shared.map((each) => each.relativePath ?? each.source))} at the same time, because of "order: start-first". Remove that setting if the data must have a single writer.`,
-  );
-}
-
 /** A stopped container cannot start again after its network was removed, and Compose does not notice that. */
 export function hasLostNetwork({ service, host, containers }: Site): boolean {
   return (
@@ -172,3 +131,7 @@ export function mayComplete(site: Site): boolean {
   const isCalled = service.definition.ports !== undefined || settingsOf(site).has('cluster_ports');
   return service.isJob || mayBeJob(restartPolicyOf(service), isCalled);
 }
+
+/** The variables reach Docker as an env file, so that they are on no command line. Its values have one line. */
+export const canRunStopHooks = ({ definition: { pre_stop: hooks = [] } }: Service): boolean =>
+  hooks.every(({ environment = {} }) => Object.values(environment).every((value) => !String(value).includes('\n')));

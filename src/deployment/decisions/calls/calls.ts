@@ -60,3 +60,6 @@ function isUdp(site: Site, { port }: Mention): boolean {
     port !== undefined && declaredPortsOf(site, 'udp').includes(port) && !declaredPortsOf(site, 'tcp').includes(port)
   );
 }
+
+export const callsFrom = (calls: readonly Call[], { service, host }: Site): readonly Call[] =>
+  calls.filter(({ from }) => from.service === service && from.host === host);

@@ -3,6 +3,7 @@ import type { Host } from '../../input/hosts.ts';
 import { type Image, isImageId, repositoryOf } from '../../input/images.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
+import { acquisitionOfEarlierScript } from '../../script/released-scripts.ts';
 import type { ImageStepKind } from '../../script/step.ts';
 import { sitesOf } from '../placement/sites.ts';
 import { choosesImagesOnce } from '../severity.ts';
@@ -34,10 +35,10 @@ export function presentImageOf({ service, sites }: Source): Holding | undefined 
 }
 
 export function acquisitionOf(situation: Situation, source: Source): Acquisition {
-  const { request, workstation } = situation;
+  const { request, script, workstation } = situation;
   const { service } = source;
   const { image: name, build, pull_policy: stated } = service.definition;
-  if (!workstation.hasCurrentScript) return acquisitionOfEarlierScript(service);
+  if (!script.choosesImages) return acquisitionOfEarlierScript(service.definition);
   if (isImageId(service.image)) return 'none';
   const canBuild = build !== undefined && request.builds !== false;
   if (canBuild && request.builds === true) return 'build';
@@ -135,11 +136,4 @@ export function laterTagOf({ project }: Situation, { service, sites }: Source): 
     if (later !== undefined) return later;
   }
   return undefined;
-}
-
-/** Such a script does not report what a host has, and leaves the policy to `docker compose pull`. */
-function acquisitionOfEarlierScript({ definition: { image, build, pull_policy: policy } }: Service): ImageStepKind {
-  if (build === undefined) return policy === undefined ? 'try_pull' : 'pull';
-  if (image === undefined || policy === 'build' || policy === 'never') return 'build';
-  return policy === 'always' ? 'pull' : 'pull_or_build';
 }

@@ -19,12 +19,12 @@ export interface Source {
 }
 
 export function sourcesOf(situation: Situation, placements: readonly Placement[]): readonly Source[] {
-  const { project, workstation } = situation;
+  const { project, script } = situation;
   const targets = placements.flatMap((each) => each.targets);
   const keyOf = ({ service: { image, definition }, host }: Site): string => {
     // A copy would lose a digest, whereas no registry has an ID.
     const isShared =
-      (choosesImagesOnce(situation) && !image.includes('@')) || (isImageId(image) && workstation.hasCurrentScript);
+      (choosesImagesOnce(situation) && !image.includes('@')) || (isImageId(image) && script.choosesImages);
     const platform = definition.platform ?? host.initialImages.get(agentImageOf(host))?.platform;
     return `${image} ${isShared ? platform : host.name}`;
   };

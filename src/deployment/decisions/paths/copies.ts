@@ -14,6 +14,9 @@ const directoryName = 'portolan-files';
 interface Copy {
   readonly digest: string;
   readonly bytes: number;
+  readonly relativePath: string;
+  /** Whether fewer users can read the deployed copy than the original. */
+  readonly hasStricterModes: boolean;
 }
 
 /** The keys are the paths on the workstation. */
@@ -35,7 +38,7 @@ export const isCopy = ({ source }: ContainerMount): boolean => source.includes(`
  * otherwise the workstation's.
  */
 export function readCopies(report: Report, situation: Situation, placements: readonly Placement[]): Copies {
-  const { request, project, hosts, warnings } = situation;
+  const { request, project, hosts } = situation;
   const mounted = new Set(hosts.flatMap((host) => mountedCopiesOf(host, project.name)));
   return new Map(
     copiedSourcesOf(placements).map(({ source, relativePath }, index) => {
@@ -45,12 +48,8 @@ export function readCopies(report: Report, situation: Situation, placements: rea
       const preferred = state === 'tracked' ? variants[0]! : own;
       const accepted = state === 'tracked' && request.forcesRecreation ? [preferred] : [preferred, own, ...variants];
       const digest = accepted.find((each) => mounted.has(each)) ?? preferred;
-      if (variants.indexOf(digest) > variants.indexOf(own)) {
-        warnings.push(
-          `The copy of ${relativePath} keeps its modes, with which fewer users can read it than here. To apply yours, roll its service out with --force-recreate.`,
-        );
-      }
-      return [source, { digest, bytes: Number(bytes) }];
+      const hasStricterModes = variants.indexOf(digest) > variants.indexOf(own);
+      return [source, { digest, bytes: Number(bytes), relativePath: relativePath!, hasStricterModes }];
     }),
   );
 }
@@ -66,4 +65,18 @@ export function mountedCopiesOf({ containers }: Host, project: string): readonly
   return containers
     .flatMap(({ mounts }) => mounts)
     .flatMap(({ source }) => source.split(`/${directoryName}/${project}/`)[1] ?? []);
+}
+
+/** Returns the copies that each host lacks, with the mounts that need them. */
+export function missingCopiesOf(
+  placements: readonly Placement[],
+  copies: Copies,
+): readonly { readonly host: Host; readonly copy: Copy; readonly mounts: readonly Mount[] }[] {
+  const targets = placements.flatMap((each) => each.targets);
+  return [...groupBy(targets, ({ host }) => host.name).values()].flatMap((sites) => {
+    const { host } = sites[0]!;
+    return [...groupBy(copiedMountsOf(sites), ({ source }) => copies.get(source)!.digest)]
+      .filter(([digest]) => !host.copies!.names.includes(digest))
+      .map(([, mounts]) => ({ host, copy: copies.get(mounts[0]!.source)!, mounts }));
+  });
 }

@@ -1,21 +1,10 @@
 /** Decides on which hosts each service runs after the deployment. */
-import { formatFullList, groupBy } from '../../../views/index.ts';
-import { blockKey, namesIn } from '../../input/block.ts';
+import { namesIn } from '../../input/block.ts';
 import { isSharedSource } from '../../input/data-names.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isSameHost, type UnknownHost } from '../../input/unknown-hosts.ts';
-import {
-  hostNames,
-  hostsLine,
-  isActive,
-  isListed,
-  isNamedHost,
-  isStateful,
-  rankOf,
-  type Site,
-  sitesOf,
-} from './sites.ts';
+import { isActive, isListed, isNamedHost, isStateful, rankOf, type Site, sitesOf } from './sites.ts';
 import { settingsOf } from './variables.ts';
 
 /** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
@@ -40,38 +29,15 @@ export function instancesOf(situation: Situation, placements: readonly Placement
 
 /** Returns the placements in the order of `depends_on`. */
 export function place(situation: Situation): readonly Placement[] {
-  const { request, project, refusals } = situation;
+  const { request, project } = situation;
   if (request.service === undefined) {
     const placements = [...project.services.values()].map((service) => placeByFile(situation, service));
-    refuseMissingHosts(situation, placements);
     return placements.map((each) => (each.service.isJob ? withSingleRun(each, placements) : each));
   }
   const service = project.services.get(request.service);
   if (service !== undefined && request.isTask === true) return [placeTask(situation, service)];
   if (service !== undefined && service.replicas > 0) return [placeRollout(situation, service)];
-  refusals.push(`${request.service} has no replicas in the Compose file.`);
   return [];
-}
-
-/** Suggests the hosts on which a service already runs. Services with the same suggestion share one refusal. */
-function refuseMissingHosts({ refusals }: Situation, placements: readonly Placement[]): void {
-  const suggestionFor = ({ sites }: Placement): readonly Site[] => {
-    const occupied = sites.filter(({ containers }) => containers.length > 0);
-    return occupied.length > 0 ? occupied : sites.slice(0, 1);
-  };
-  const unplaced = placements.filter(
-    ({ service: { replicas, definition, hosts } }) =>
-      replicas > 0 && definition.provider === undefined && namesIn(hosts).length === 0,
-  );
-  for (const [line, group] of groupBy(unplaced, (each) => hostsLine(suggestionFor(each)))) {
-    const names = formatFullList(group.map(({ service }) => service.name));
-    const [verb, target] = group.length === 1 ? ['has', 'the service'] : ['have', 'each of them'];
-    const hosts = suggestionFor(group[0]!).map(({ host }) => host.name);
-    const defaults = `${blockKey}: { hosts: ${JSON.stringify(hosts.join(', '))} }`;
-    refusals.push(
-      `${names} ${verb} no list of hosts. Add this line to ${target}:\n  ${line}\nOr give all services a default at the top of the file:\n  ${defaults}`,
-    );
-  }
 }
 
 function placeByFile(situation: Situation, service: Service): Placement {
@@ -79,19 +45,11 @@ function placeByFile(situation: Situation, service: Service): Placement {
   const occupied = sites.filter(({ containers }) => containers.length > 0);
   if (service.replicas === 0) return { service, sites, targets: [], leaving: occupied };
   const unplaced = { service, sites, targets: [], leaving: [] };
-  if (service.definition.provider !== undefined) {
-    situation.refusals.push(
-      `${service.name} has a provider, so it is not a container that a host could run. Give it a profile that is not active.`,
-    );
-    return unplaced;
-  }
+  if (service.definition.provider !== undefined) return unplaced;
   const names = namesIn(service.hosts);
-  if (names.length === 0) return unplaced;
-  const refusalCount = situation.refusals.length;
-  const origin = service.definition['x-hosts'] ? `the x-hosts of the service ${service.name}` : blockKey;
-  const targets = select(situation, sites, names, origin);
+  const targets = select(sites, names);
   // A service whose hosts are all skipped keeps the containers that it has elsewhere.
-  if (situation.refusals.length > refusalCount || targets.length === 0) return { ...unplaced, targets };
+  if (!areUsableHosts(situation, names) || targets.length === 0) return { ...unplaced, targets };
   return { service, sites, targets, leaving: occupied.filter((site) => !targets.includes(site)) };
 }
 
@@ -111,10 +69,10 @@ function withSingleRun(job: Placement, all: readonly Placement[]): Placement {
 }
 
 function placeRollout(situation: Situation, service: Service): Placement {
-  const { request, refusals, warnings } = situation;
+  const { request } = situation;
   const sites = sitesOf(situation, service);
   if (request.hosts.length > 0) {
-    return { service, sites, targets: select(situation, sites, request.hosts, 'the arguments'), leaving: [] };
+    return { service, sites, targets: select(sites, request.hosts), leaving: [] };
   }
   const occupied = sites.filter(({ containers }) => containers.length > 0);
   const hasFailed = (site: Site): boolean =>
@@ -122,50 +80,38 @@ function placeRollout(situation: Situation, service: Service): Placement {
     site.containers.some(({ exitCode }) => !stoppedExitCodes.includes(exitCode));
   const current = occupied.filter((site) => isActive(site) || (!isStateful(site) && hasFailed(site)));
   const targets = current.length > 0 ? current : occupied;
-  const stopped = occupied.filter((site) => !targets.includes(site));
-  if (stopped.length > 0)
-    warnings.push(`${service.name} is stopped on ${hostNames(stopped)}, and is not updated there.`);
-  if (targets.length === 0) {
-    refusals.push(
-      `${service.name} runs on no host yet. Name its hosts:\n  ${situation.workstation.appCommand} rollout FILE ${service.name} HOST...`,
-    );
-  }
   return { service, sites, targets, leaving: [] };
 }
 
 /** A task runs where the service's data is, which is not yet the host in the file if the service is about to move. */
 function placeTask(situation: Situation, service: Service): Placement {
-  const { request, refusals } = situation;
+  const { request } = situation;
   const sites = sitesOf(situation, service);
   const ranked = sites.toSorted((a, b) => rankOf(a) - rankOf(b));
   const candidates =
     request.hosts.length > 0
-      ? select(situation, sites, request.hosts, 'the arguments')
+      ? select(sites, request.hosts)
       : [...ranked.filter(({ containers }) => containers.length > 0), ...ranked.filter(isListed)];
-  if (candidates.length === 0 && refusals.length === 0)
-    refusals.push(`${service.name} has no host that responds. Name one with --host.`);
   return { service, sites, targets: candidates.slice(0, 1), leaving: [] };
 }
 
-function select(situation: Situation, sites: readonly Site[], names: readonly string[], origin: string): Site[] {
-  const { unknownHosts, refusals, warnings } = situation;
-  const selected = names.flatMap((name) => {
-    const site = sites.find(({ host }) => isNamedHost(host, name));
-    if (site !== undefined) return site;
-    const cause = unknownHosts.find((host) => isSameHost(host.name, name))?.cause;
-    const subject = `The host ${name} in ${origin}`;
-    if (cause === 'skipped') warnings.push(`${subject} is skipped. Deploy again when it is back.`);
-    else if (cause === 'unreachable')
-      refusals.push(`${subject} does not respond. To leave it out, add --skip-host=${name}`);
-    else {
-      refusals.push(
-        `${subject} is not in the cluster's file "hosts". Write one of ${hostNames(sites)}, or add the host first with "${situation.workstation.hostCommand} add". For another cluster, set PORTOLAN_CLUSTER_DIR in your shell.`,
-      );
-    }
-    return [];
-  });
-  return [...new Set(selected)];
+function select(sites: readonly Site[], names: readonly string[]): Site[] {
+  return [...new Set(names.flatMap((name) => sites.find(({ host }) => isNamedHost(host, name)) ?? []))];
 }
+
+/** Returns the names that belong to no reachable host. */
+export function absentHostsOf(
+  { hosts, unknownHosts }: Situation,
+  names: readonly string[],
+): readonly { readonly name: string; readonly cause: UnknownHost['cause'] | undefined }[] {
+  return names
+    .filter((name) => !hosts.some((host) => isNamedHost(host, name)))
+    .map((name) => ({ name, cause: unknownHosts.find((host) => isSameHost(host.name, name))?.cause }));
+}
+
+/** Whether each of these hosts responds, or is skipped on request. */
+export const areUsableHosts = (situation: Situation, names: readonly string[]): boolean =>
+  absentHostsOf(situation, names).every(({ cause }) => cause === 'skipped');
 
 /** Returns the hosts that could not be examined and may have a container of the service. */
 export function unknownHostsOf(

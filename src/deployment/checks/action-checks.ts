@@ -1,0 +1,127 @@
+/** Checks the scheduled actions, and says where they cannot do what the file asks for. */
+import { formatFullList } from '../../views/index.ts';
+import { type Action, describeAction, effectOf } from '../decisions/actions/action.ts';
+import {
+  canRunStopHooks,
+  exclusiveResourceOf,
+  hasAvoidableDowntime,
+  isMethod,
+  type Method,
+  reasonForCompose,
+  updateConfigOf,
+} from '../decisions/actions/method.ts';
+import type { Schedule } from '../decisions/actions/schedule.ts';
+import { type Call, callsFrom } from '../decisions/calls/calls.ts';
+import type { Layout } from '../decisions/layout.ts';
+import { isActive, isStateful, type Site } from '../decisions/placement/sites.ts';
+import { storeEvidenceOf } from '../decisions/stores/recognition.ts';
+import type { Situation } from '../input/situation.ts';
+import { whenLacking } from '../script/released-scripts.ts';
+import { findingOn, type Findings, refusal, warning } from './finding.ts';
+
+export function* checkConvergences({ situation, calls }: Layout, { convergences }: Schedule): Findings {
+  for (const { kind, found, site } of convergences) {
+    yield* checkStartHook(situation, calls, found);
+    if (isMethod(kind)) {
+      yield* checkUpdateConfig(situation, site, kind);
+      yield* warnOfStopHooks(situation, site, kind);
+    } else if (kind === 'in-maintenance') {
+      yield warning(
+        `${site.service.name} is in maintenance mode on ${site.host.name}, so its health is not checked there.`,
+      );
+    } else if (kind === 'resume' || kind === 'wait' || kind === 'confirm' || kind === 'unchanged') {
+      yield* warnOfWarningChecks(situation, site);
+    }
+  }
+}
+
+/** Defines success: a new plan changes nothing. */
+export function* checkCompletion(actions: readonly Action[]): Findings {
+  for (const action of actions) {
+    const effect = effectOf(action);
+    if (effect !== 'update' && effect !== 'repair') continue;
+    const { service, host } = action.site;
+    yield refusal(
+      `${service.name} on ${host.name} is not as the file describes it. A new plan would have this action: ${describeAction(action)}`,
+    );
+  }
+}
+
+/**
+ * Compose gives the container of a `pre_start` hook no `dns`, and runs it after it has removed the old containers. The
+ * hook need not call what its service calls, and that of a service with data usually prepares that data.
+ */
+function* checkStartHook(situation: Situation, calls: readonly Call[], site: Site): Findings {
+  const { service, host, containers } = site;
+  const [call] = callsFrom(calls, site);
+  const isChanged = containers.length === 0 || containers.some(({ isOutdated }) => isOutdated);
+  if (service.definition.pre_start === undefined || call === undefined || host.hasAgentAsResolver || !isChanged) return;
+  yield findingOn(
+    situation,
+    isActive(site) && !isStateful(site) ? 'guess' : 'hint',
+    `The pre_start hook of ${service.name} cannot reach ${call.to[0]!.service.name} on another host, and ${service.name} stays down if the hook fails. Make the hook a service, such as migrate, and let ${service.name} wait for it:\n  depends_on: { migrate: { condition: service_completed_successfully } }`,
+  );
+}
+
+function* warnOfStopHooks({ script }: Situation, { service }: Site, method: Method): Findings {
+  if (method !== 'recreate' && service.definition.pre_stop !== undefined && !script.runsStopHooks)
+    yield warning(whenLacking.runsStopHooks(service.name));
+  if (!canRunStopHooks(service))
+    yield warning(`The pre_stop hooks of ${service.name} may not run, because one has a variable of several lines.`);
+}
+
+/** Says so if a replacement cannot do what `deploy.update_config` asks for, or if that is a risk. */
+function* checkUpdateConfig(situation: Situation, site: Site, method: Method): Findings {
+  const { name, definition } = site.service;
+  const { order, failure_action: onFailure } = updateConfigOf(site);
+  const reason = reasonForCompose(situation.project, site);
+  const [againstOverlap, againstReturn] = [
+    reason ?? exclusiveResourceOf(site),
+    reason ?? (definition.post_start && 'a post_start hook'),
+  ];
+  const evidence = order === 'start-first' ? storeEvidenceOf(situation.project, site) : undefined;
+  if (evidence !== undefined) {
+    yield warning(
+      `${name} stops before its new version starts, despite "order: start-first", because two containers would corrupt the data of a store. It counts as a store because ${evidence}.`,
+    );
+  } else if (method === 'overlap') yield* warnOfSharedData(site);
+  else if (order === 'start-first' && againstOverlap !== undefined) {
+    yield warning(
+      `${name} stops before its new version starts, despite "order: start-first", because it has ${againstOverlap}.`,
+    );
+  }
+  if (onFailure === 'rollback' && method === 'recreate' && againstReturn !== undefined) {
+    yield warning(
+      `${name} cannot return to its previous containers, despite "failure_action: rollback", because it has ${againstReturn}.`,
+    );
+  }
+}
+
+function* warnOfSharedData({ service: { name, mounts } }: Site): Findings {
+  const shared = mounts.filter(({ holdsData, source }) => holdsData && source !== '');
+  if (shared.length === 0) return;
+  yield warning(
+    `The old and the new containers of ${name} write to ${formatFullList(shared.map((each) => each.relativePath ?? each.source))} at the same time, because of "order: start-first". Remove that setting if the data must have a single writer.`,
+  );
+}
+
+function* warnOfWarningChecks({ workstation }: Situation, { service, host, containers }: Site): Findings {
+  const container = containers.find(({ hasWarning }) => hasWarning);
+  if (container === undefined) return;
+  const history = container.verdict?.hasNeverPassed === true ? ', and has never passed' : '';
+  yield warning(
+    `${service.name} on ${host.name} has a check in the state "warning"${history}. For its output, run:\n  ${workstation.hostCommand} cli -host=${host.name} ps ${container.name}`,
+  );
+}
+
+export function* warnOfAvoidableDowntime({ project }: Situation, actions: readonly Action[]): Findings {
+  const stopped = actions.filter(({ kind }) => kind === 'swap' || kind === 'trial');
+  const [first, ...others] = new Set(
+    stopped.flatMap(({ site }) => (hasAvoidableDowntime(project, site) ? site.service.name : [])),
+  );
+  if (first === undefined) return;
+  const also = others.length === 0 ? '' : ` The same applies to ${formatFullList(others)}.`;
+  yield warning(
+    `${first} stops before its new version starts, because it may be a worker that must not run twice.${also} If it is a server, this label replaces it without downtime:\n  SERVICE_CHECK_TCP: "true"`,
+  );
+}

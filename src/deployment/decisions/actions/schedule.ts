@@ -1,0 +1,94 @@
+/** Decides in which order the services are deployed to their hosts and removed from others. */
+import type { Service } from '../../input/project.ts';
+import type { Situation } from '../../input/situation.ts';
+import { type Call, callsFrom } from '../calls/calls.ts';
+import type { Placement } from '../placement/placement.ts';
+import { isStateful, type Site } from '../placement/sites.ts';
+import { type Action, type Convergence, effectOf } from './action.ts';
+import { converge } from './convergence.ts';
+import { canReturnTo, inRemovalOrder, isWorker, predecessorsOf } from './removal.ts';
+
+export interface Schedule {
+  /** All actions, in the order in which they are carried out. */
+  readonly actions: readonly Action[];
+  /** The convergences among them, in the order of the services. */
+  readonly convergences: readonly Convergence[];
+}
+
+export const emptySchedule: Schedule = { actions: [], convergences: [] };
+
+const removalOf = (site: Site): Action => ({ kind: 'remove', site });
+
+export function schedule(situation: Situation, placements: readonly Placement[], calls: readonly Call[]): Schedule {
+  const actions: Action[] = [];
+  const deferred: Action[] = [];
+  const confirmations: Action[] = [];
+  const convergences: Convergence[] = [];
+  const scheduled = new Set<Service>();
+  const updates = new Map(placements.map(({ service }): [string, Site[]] => [service.name, []]));
+  const append = (...added: readonly Action[]): void => {
+    for (const action of added) {
+      actions.push(action);
+      scheduled.add(action.site.service);
+      if (effectOf(action) === 'update') updates.get(action.site.service.name)!.push(action.site);
+    }
+  };
+  const pending = new Set(placements.flatMap(({ leaving }) => leaving));
+  const take = (sites: readonly Site[]): readonly Site[] => sites.filter((site) => pending.delete(site));
+  // A service that only a variable names can come later in the order. It must respond already if it does not change.
+  const isReady = ({ to }: Call): boolean =>
+    scheduled.has(to[0]!.service) ||
+    to.every(
+      ({ containers }) => containers.length > 0 && containers.every((each) => each.isServing && !each.isOutdated),
+    );
+
+  function deployTo(site: Site, leaving: readonly Site[]): Action {
+    const { service, containers } = site;
+    const readyCalls = callsFrom(calls, site).filter(isReady);
+    const predecessors = take(predecessorsOf(site, [...pending]));
+    const isRenamed = containers.length === 0 && predecessors.every((each) => canReturnTo(each, site));
+    if (predecessors.length > 0 && isRenamed) return { kind: 'supersede', site, predecessors, readyCalls };
+    append(...predecessors.map(removalOf));
+    // A worker may be a scheduler that must not run twice, so it stops before it starts on its new host.
+    const isMovable = (each: Site): boolean => pending.has(each) && isWorker(each);
+    const from = containers.length === 0 && !service.isJob ? leaving.find(isMovable) : undefined;
+    if (from !== undefined) return { kind: 'move', site, predecessors: take([from]), readyCalls };
+    const convergence = { ...converge(situation, site, updates), readyCalls };
+    convergences.push(convergence);
+    return convergence;
+  }
+
+  for (const { service, targets, leaving } of placements.filter((each) => each.targets.length > 0)) {
+    // Two stores must never have one name, so the former one is removed first. Others serve until their callers are updated.
+    append(...take(leaving.filter(isStateful)).map(removalOf));
+    // Hosts without a working instance come first, so that the working ones can be drained to them.
+    const isServing = ({ containers }: Site): number => Number(containers.some((each) => each.isServing));
+    for (const site of targets.toSorted((a, b) => isServing(a) - isServing(b))) {
+      const action = deployTo(site, leaving);
+      // An unchanged service that fails must not prevent the deployment of its fix, which may be in another service.
+      if (action.kind === 'wait' && !isAwaitedHealthy(service, placements)) deferred.push(action);
+      else if (action.kind === 'confirm') confirmations.push(action);
+      else append(action);
+    }
+  }
+  // A container in doubt may be left from a failed move or rename, so its predecessors stay until it is confirmed.
+  const mayBePredecessor = ({ site: { service } }: Action): boolean =>
+    confirmations.some(({ site }) => site.service.name === service.name || service.replicas === 0);
+  const removals = inRemovalOrder([...pending]).map(removalOf);
+  return {
+    actions: [
+      ...actions,
+      ...deferred,
+      ...removals.filter((each) => !mayBePredecessor(each)),
+      ...confirmations,
+      ...removals.filter(mayBePredecessor),
+    ],
+    convergences,
+  };
+}
+
+function isAwaitedHealthy({ name }: Service, placements: readonly Placement[]): boolean {
+  return placements.some(({ service }) =>
+    service.dependencies.some((each) => each.name === name && each.condition === 'service_healthy'),
+  );
+}
