@@ -3,6 +3,7 @@ import { formatList } from '../../views/index.ts';
 import { conflictOf } from '../decisions/actions/removal.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import type { Host } from '../input/hosts.ts';
+import { unplannedContainersOn } from '../input/lookups.ts';
 import type { Situation } from '../input/situation.ts';
 import { type Findings, refusal, warning } from './finding.ts';
 
@@ -33,7 +34,7 @@ export function* warnOfChangedVolumes({ hosts }: Situation): Findings {
 /** Docker's error does not name the other container. This is only a warning, because the two may use different addresses. */
 export function* warnOfOtherProjects({ project }: Situation, { service, targets }: Placement): Findings {
   for (const site of targets) {
-    for (const other of site.host.containers.filter((each) => each.project !== project.name)) {
+    for (const other of unplannedContainersOn(project, site.host).filter((each) => each.project !== project.name)) {
       const conflict = conflictOf(site, other);
       if (conflict === undefined || site.containers.some((each) => conflictOf(site, each) === conflict)) continue;
       yield warning(

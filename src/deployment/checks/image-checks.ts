@@ -10,7 +10,10 @@ import { isImageId, shortIdOf } from '../input/images.ts';
 import type { Situation } from '../input/situation.ts';
 import { type Findings, refusal, reservation, warning } from './finding.ts';
 
-/** One tag can stand for different images on two hosts. That is refused if a failed pull has caused it. */
+/**
+ * One tag can stand for different images on two hosts. That is refused if a failed pull has caused it.
+ * @param choices The choices for the service's image.
+ */
 export function* checkImages(
   situation: Situation,
   { service, targets }: Placement,
@@ -22,9 +25,7 @@ export function* checkImages(
   const hasFailed = ({ host }: Site): boolean =>
     !choosesImagesOnce(situation) &&
     [...host.failedPulls].some((name) => project.services.get(name)?.image === service.image);
-  const builders = choices.flatMap((each) =>
-    each.service.image === service.image && wasBuilt(each) ? each.acquirers : [],
-  );
+  const builders = choices.flatMap((each) => (wasBuilt(each) ? each.acquirers : []));
   const mayHavePulled = (site: Site): boolean => !hasFailed(site) && !builders.includes(site.host);
   for (const sites of groupBy(targets, (site) => imageOf(site)?.platform ?? '').values()) {
     const isSuperseded = (site: Site, other: Site): boolean =>

@@ -4,12 +4,15 @@ import { conflictOf } from '../decisions/actions/removal.ts';
 import { mentionsOf, settingsTextOf } from '../decisions/calls/mentions.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import type { Container, Host } from '../input/hosts.ts';
+import { unplannedContainersOn } from '../input/lookups.ts';
 import type { Project } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
 import { type Findings, refusal, warning } from './finding.ts';
 
-const orphansOn = ({ containers }: Host, { name, services }: Project): readonly Container[] =>
-  containers.filter((each) => each.project === name && !services.has(each.service));
+const orphansOn = (host: Host, project: Project): readonly Container[] =>
+  unplannedContainersOn(project, host).filter(
+    (each) => each.project === project.name && !project.services.has(each.service),
+  );
 
 /** They are removed only on request, because another file or profile may have deployed them. */
 export function* checkOrphans({ request, project, hosts }: Situation, all: readonly Placement[]): Findings {

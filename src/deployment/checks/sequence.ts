@@ -2,6 +2,7 @@
 import type { Schedule } from '../decisions/actions/schedule.ts';
 import { choicesOf } from '../decisions/images/choice.ts';
 import type { Layout } from '../decisions/layout.ts';
+import { indexBy } from '../input/lookups.ts';
 import type { Situation } from '../input/situation.ts';
 import { checkCompletion, checkConvergences } from './action-checks.ts';
 import { warnOfPublishedBatchWorker } from './batches.ts';
@@ -98,8 +99,9 @@ export function* checkDeployment(layout: Layout): Findings {
   yield* warnOfChangedVolumes(situation);
   yield* warnOfRemovedNames(placements);
   const choices = choicesOf(situation, placements);
+  const choicesFor = indexBy(choices, ({ service }) => [service.image]);
   for (const placement of placements) {
-    yield* checkImages(situation, placement, choices);
+    yield* checkImages(situation, placement, choicesFor(placement.service.image));
     yield* warnOfUpgradingTakeover(situation, placement);
     yield* warnOfCheckedPort(placement);
     yield* checkProxyRoutes(situation, placement);

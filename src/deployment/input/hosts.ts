@@ -1,8 +1,8 @@
 /** Reads what Docker, Compose and the agent have reported about each host. */
 import { posix } from 'node:path';
-import { type ContainerVerdict, drainReason, type EngineMount, isDataMount } from '../../base/lib/index.ts';
+import { type ContainerVerdict, drainReason, type EngineMount, isDataMount, memoize } from '../../base/lib/index.ts';
 import { areFilesOfDeployment, portOriginOf, withRestoredHealth } from '../../host/registrator/index.ts';
-import { maintenanceOf } from '../../views/index.ts';
+import { groupBy, maintenanceOf } from '../../views/index.ts';
 import { type ContentsByPath, readContents } from './contents.ts';
 import { pathWithin, withDataName } from './data-names.ts';
 import { type DryRun, readDryRun } from './dry-run.ts';
@@ -174,6 +174,7 @@ export function readHosts(report: Report): readonly Host[] {
     const name = section.words[0]!;
     const services = report.find('services', name);
     const rows = parseJson<ServiceRow[]>(services?.text ?? '[]', `the services of ${name}`);
+    const rowsByContainer = groupBy(rows, ({ container }) => container ?? '');
     const dryRun = readDryRun(report.of('dry-run', name).flatMap(linesOf));
     const changed = report.of('changed-file', name).map(({ words }) => words[1]!);
     const resolver = report.find('resolver', name);
@@ -181,7 +182,7 @@ export function readHosts(report: Report): readonly Host[] {
     const capability = linesOf(report.find('capabilities', name)).find((line) => line.endsWith('private-ports'));
     const [root, ...copies] = linesOf(report.find('copies', name));
     const containers = linesOf(section)
-      .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rows, dryRun, changed))
+      .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rowsByContainer, dryRun, changed))
       .sort((a, b) => a.createdMs - b.createdMs);
     const volumes = new Set(linesOf(report.find('volumes', name)));
     const sizes = linesOf(report.find('volume-sizes', name)).map((line) => line.split(' '));
@@ -250,17 +251,18 @@ function gatewayOf(text: string): string | undefined {
 
 function containerOf(
   { state, ...inspected }: InspectedContainer,
-  allRows: readonly ServiceRow[],
+  rowsByContainer: ReadonlyMap<string, readonly ServiceRow[]>,
   dryRun: DryRun,
   withChangedFile: readonly string[],
 ): Container {
   const name = inspected.name.replace(/^\//, '');
-  const rows = allRows.filter(({ container, address }) => container === name && address !== null);
+  const ownRows = rowsByContainer.get(name) ?? [];
+  const rows = ownRows.filter(({ address }) => address !== null);
   const checks = rows.flatMap((row) => row.checks);
   // A maintenance check without notes is from version 0.3.0, and counts as a drain.
   const modes = checks.map(({ id, notes = drainReason(0) }) => maintenanceOf({ CheckID: id, Notes: notes })?.kind);
   const isRunning = state.Status === 'running';
-  const verdict = allRows.find(({ container }) => container === name)?.verdict;
+  const verdict = ownRows[0]?.verdict;
   const health = verdict?.health ?? restoredHealthOf(state);
   const actions = dryRun.containers.get(name) ?? [];
   const hasChangedFile = withChangedFile.includes(name);
@@ -334,9 +336,9 @@ export function linkedPathOf({ dataLinks }: Host, dataName: string): string | un
 }
 
 /** Returns the image from which the script starts its short-lived containers on a host. */
-export function agentImageOf({ containers }: Host): string {
+export const agentImageOf = memoize(({ containers }: Host): string => {
   return containers.find(({ name }) => name === agentName)?.image ?? agentName;
-}
+});
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
 

@@ -22,10 +22,9 @@ interface Member {
 }
 
 /** Host names ignore case. A name may omit the SSH user, because administrators log in as different users. */
-export function isSameHost(a: string, b: string): boolean {
-  const normalize = (name: string): string => name.replace(/^.*@/, '').toLowerCase();
-  return normalize(a) === normalize(b);
-}
+export const hostKeyOf = (name: string): string => name.replace(/^.*@/, '').toLowerCase();
+
+export const isSameHost = (a: string, b: string): boolean => hostKeyOf(a) === hostKeyOf(b);
 
 export function readUnknownHosts(report: Report): readonly UnknownHost[] {
   const cluster = report.find('cluster');

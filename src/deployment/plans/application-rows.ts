@@ -4,6 +4,7 @@ import { isListed, isNamedHost, rankOf, type Site, sitesOf } from '../decisions/
 import { namesIn } from '../input/block.ts';
 import type { Container } from '../input/hosts.ts';
 import { shortIdOf } from '../input/images.ts';
+import { containersOfService } from '../input/lookups.ts';
 import type { Service } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
 import { isSameHost } from '../input/unknown-hosts.ts';
@@ -11,9 +12,7 @@ import { isSameHost } from '../input/unknown-hosts.ts';
 export function rowsOf(situation: Situation, service: Service): readonly ApplicationRow[] {
   const sites = sitesOf(situation, service).toSorted((a, b) => rankOf(a) - rankOf(b));
   const existing = sites.flatMap((site) =>
-    site.host.containers
-      .filter((each) => each.project === service.project && each.service === service.name)
-      .map((container) => containerRow(situation, site, container)),
+    containersOfService(site.host, service).map((container) => containerRow(situation, site, container)),
   );
   return [...existing, ...absentRows(situation, service, sites)];
 }

@@ -1,18 +1,19 @@
 /** Plans the real connections that show whether the services reach each other. */
+import { memoize } from '../../base/lib/index.ts';
 import { groupBy } from '../../views/index.ts';
-import type { Call } from '../decisions/calls/calls.ts';
+import { type Call, callsFrom, callsTo } from '../decisions/calls/calls.ts';
 import { groundOfCall } from '../decisions/calls/grounds.ts';
 import { settingsTextOf } from '../decisions/calls/mentions.ts';
-import { sharesNetwork } from '../decisions/calls/networks.ts';
 import { obstaclesOf } from '../decisions/calls/obstacles.ts';
-import type { Layout } from '../decisions/layout.ts';
-import { instancesOf } from '../decisions/placement/placement.ts';
-import { isActive, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { type Layout, mayBeCalledRemotely } from '../decisions/layout.ts';
+import { activeSitesOf, isActive, type Site } from '../decisions/placement/sites.ts';
 import { variablesAt } from '../decisions/placement/variables.ts';
 import { calledPortsOf } from '../decisions/ports/cluster-ports.ts';
 import { derivesPorts, isServer } from '../decisions/ports/port-labels.ts';
 import { isError } from '../decisions/severity.ts';
 import { agentImageOf } from '../input/hosts.ts';
+import { positionOf } from '../input/lookups.ts';
+import type { Service } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
 import { asWarning, type ConnectStep, type Step } from '../script/step.ts';
 
@@ -50,8 +51,8 @@ export function requirementSteps(situation: Situation, calls: readonly Call[]): 
       required.push(['require', from.service.name, 'error', ...targetsOf(call)]);
       required.push(['require', to[0]!.service.name, 'error', ...ownTargetsOf(to[0]!)]);
     } else if (ground === 'guess') {
-      const caller = [from, ...sitesOf(situation, from.service)].find(isActive);
-      const callees = sitesOf(situation, to[0]!.service).filter(isActive);
+      const caller = isActive(from) ? from : activeSitesOf(situation, from.service)[0];
+      const callees = activeSitesOf(situation, to[0]!.service);
       if (caller === undefined || callees.length === 0) continue;
       // Docker resolves the name of every service on the same host, which shows no call.
       const isLocal = callees.some(({ host }) => host === caller.host);
@@ -86,15 +87,11 @@ const mustConnect = ({ to, usesShortName }: Call): boolean =>
  * Returns the step that compares the ports on which a service listens with its derived ones, if another host may call
  * it. It fails if a service that is needed listens only on other ports.
  */
-export function portChecks({ situation, placements, calls }: Layout, site: Site): readonly Step[] {
+export function portChecks(layout: Layout, site: Site): readonly Step[] {
+  const { situation, calls } = layout;
   const { service, host } = site;
-  const own = placements.find((each) => each.service === service)!.targets;
-  const isRemote = (other: Site): boolean =>
-    !own.some((each) => each.host === other.host) && sharesNetwork(other.service, service, situation.project.services);
-  if (!derivesPorts(site) || !instancesOf(situation, placements).flat().some(isRemote)) return [];
-  const isNeeded = calls.some(
-    (call) => call.to[0]!.service === service && isError(situation, groundOfCall(situation, call)),
-  );
+  if (!derivesPorts(site) || !mayBeCalledRemotely(layout, service)) return [];
+  const isNeeded = callsTo(calls, service).some((call) => isError(situation, groundOfCall(situation, call)));
   const failure = isNeeded ? 'error' : 'warning';
   return [['check_ports', host.name, service.name, agentImageOf(host), failure, calledPortsOf(site).join(',')]];
 }
@@ -111,8 +108,8 @@ export function replacementProbes(
   if (!isError(situation, 'declared')) return [];
   const isTested = (call: Call): boolean => isTestable(call) && mustConnect(call);
   const outgoing = readyCalls.filter(isTested);
-  const incoming = calls.filter(({ to }) => to[0]!.service === site.service).filter(isTested);
-  const deciding = incoming.find(({ need }) => need === 'declared') ?? incoming[0];
+  const incoming = callsTo(calls, site.service);
+  const deciding = incoming.find((call) => call.need === 'declared' && isTested(call)) ?? incoming.find(isTested);
   return mergeSteps([
     ...outgoing.map((call) => connectStep(site, failureOf(situation, call), targetsOf(call))),
     ...(deciding === undefined
@@ -128,12 +125,29 @@ function ownTargetsOf(site: Site): readonly string[] {
 }
 
 /** Returns the connections that are tested after a return to the old containers of a service on one host. */
-export function returnProbes({ situation, calls }: Layout, { service, host }: Site): readonly Step[] {
-  const affected = calls.filter(
-    ({ from, to }) =>
-      ((from.service === service && from.host === host) || to[0]!.service === service) && to.some(isActive),
-  );
-  return finalConnections(situation, affected).map((step): Step => ['on_return', ...asWarning(step)]);
+export function returnProbes(layout: Layout, site: Site): readonly Step[] {
+  const { earlier, later } = incomingReturnProbes(layout)(site.service);
+  return [...earlier, ...asReturnProbes(layout.situation, callsFrom(layout.calls, site)), ...later];
+}
+
+/** All sites of a service have the same callers. They are divided by their place in the order of `depends_on`. */
+const incomingReturnProbes = memoize(({ situation, calls }: Layout) =>
+  memoize((service: Service) => {
+    const { project } = situation;
+    const incoming = callsTo(calls, service);
+    const count = incoming.filter(
+      ({ from }) => positionOf(project, from.service) < positionOf(project, service),
+    ).length;
+    return {
+      earlier: asReturnProbes(situation, incoming.slice(0, count)),
+      later: asReturnProbes(situation, incoming.slice(count)),
+    };
+  }),
+);
+
+function asReturnProbes(situation: Situation, calls: readonly Call[]): readonly Step[] {
+  const existing = calls.filter(({ to }) => to.some(isActive));
+  return finalConnections(situation, existing).map((step): Step => ['on_return', ...asWarning(step)]);
 }
 
 /** A job has shown its calls by completing, and an operator has taken a service in maintenance mode out on purpose. */
@@ -163,14 +177,14 @@ function mergeSteps(steps: readonly ConnectStep[]): ConnectStep[] {
 }
 
 /** Each port that the caller names must accept a connection. Without one, any cluster port may, because some are optional. */
-function targetsOf(call: Call): readonly string[] {
+const targetsOf = memoize((call: Call): readonly string[] => {
   const name = dialedName(call);
   if (name === undefined) return [];
   if (call.ports.length > 0) return call.ports.map((port) => `${name}:${port}`);
   const ports = calledPortsOf(call.to[0]!).slice(0, portsMax);
   if (ports.length > 0) return [`${name}:${ports.join(',')}`];
   return call.usesShortName ? [name] : [];
-}
+});
 
 /** Returns the short name, or else the full name that the caller has, if the short one cannot work and is not used. */
 function dialedName({ from, to, usesShortName }: Call): string | undefined {

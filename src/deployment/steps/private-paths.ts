@@ -1,11 +1,12 @@
 /** Plans one connection to a private port for each pair of hosts, which shows whether their network carries private calls. */
+import { memoize } from '../../base/lib/index.ts';
 import { groupBy } from '../../views/index.ts';
 import type { Call } from '../decisions/calls/calls.ts';
 import { groundOfPath } from '../decisions/calls/grounds.ts';
 import { sharesNetwork } from '../decisions/calls/networks.ts';
 import { type Path, pathsTo } from '../decisions/calls/paths.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
-import { isActive, type Site, sitesOf } from '../decisions/placement/sites.ts';
+import { activeSitesOf, isActive, type Site } from '../decisions/placement/sites.ts';
 import { isError } from '../decisions/severity.ts';
 import { agentImageOf, type PrivatePort } from '../input/hosts.ts';
 import type { Situation } from '../input/situation.ts';
@@ -14,8 +15,9 @@ import type { Step } from '../script/step.ts';
 /** The number of a host's private ports that are tried. A program need not listen on each. */
 const portsMax = 32;
 
-const privatePortsOf = ({ containers }: Site): readonly PrivatePort[] =>
-  containers.flatMap((container) => container.privatePorts);
+const privatePortsOf = memoize(({ containers }: Site): readonly PrivatePort[] =>
+  containers.flatMap((container) => container.privatePorts),
+);
 
 export function pathChecks(
   situation: Situation,
@@ -48,7 +50,7 @@ function targetOf(sites: readonly Site[]): string {
 
 /** Returns a container's calls that can take only this path. One of them outweighs a failure of the host's own connection. */
 function namedCallOf(situation: Situation, { from, callers, to }: Path): string {
-  const single = to.filter(({ service }) => sitesOf(situation, service).filter(isActive).length === 1);
+  const single = to.filter(({ service }) => activeSitesOf(situation, service).length === 1);
   for (const { service } of callers.filter(isActive)) {
     const targets = single
       .filter((site) => sharesNetwork(service, site.service, situation.project.services))

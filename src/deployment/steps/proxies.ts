@@ -2,6 +2,7 @@
 import type { Site } from '../decisions/placement/sites.ts';
 import { takesPrecautions } from '../decisions/severity.ts';
 import { agentImageOf } from '../input/hosts.ts';
+import { dependentsOf } from '../input/lookups.ts';
 import type { Situation } from '../input/situation.ts';
 import type { Step } from '../script/step.ts';
 
@@ -9,8 +10,6 @@ export function proxySettings(situation: Situation, { host, service }: Site): re
   const networks: Step = ['set_networks', agentImageOf(host), ...service.networks.map(({ name }) => name)];
   if (takesPrecautions(situation)) return [networks];
   // A shared network does not show that a proxy calls the service, but its `depends_on` does.
-  const dependents = [...situation.project.services.values()]
-    .filter(({ dependencies }) => dependencies.some(({ name }) => name === service.name))
-    .map(({ name }) => name);
+  const dependents = dependentsOf(situation.project, service).map(({ name }) => name);
   return [networks, ['limit_restarts', ...dependents]];
 }

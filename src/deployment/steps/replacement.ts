@@ -6,6 +6,7 @@ import { readinessOf, uncheckedSeconds } from '../decisions/actions/readiness.ts
 import { isStateful, type Site } from '../decisions/placement/sites.ts';
 import { followsStatedLimits } from '../decisions/severity.ts';
 import type { Container } from '../input/hosts.ts';
+import { usersOfImage } from '../input/lookups.ts';
 import type { Situation } from '../input/situation.ts';
 import { isFailing } from '../input/verdicts.ts';
 import type { Step } from '../script/step.ts';
@@ -150,6 +151,6 @@ function returnAdvice({ project, workstation }: Situation, site: Site): string {
   if (isFailing(containers[0]!, workstation) || containers[0]!.health === 'unhealthy')
     return `${text} The replaced container did not work either, so take the last version that did.`;
   if (isSameImage) return text;
-  const users = [...project.services.values()].filter((each) => each.image === service.image).map(({ name }) => name);
+  const users = usersOfImage(project, service.image).map(({ name }) => name);
   return `${text} Its image was ${image}. That tag may have moved or be built again, so give ${formatFullList(users)} these lines:\n  image: ${imageId}\n  pull_policy: never`;
 }

@@ -6,7 +6,8 @@ import { mentionsOf, settingsTextOf } from '../../decisions/calls/mentions.ts';
 import { sharesNetwork } from '../../decisions/calls/networks.ts';
 import { pathsTo } from '../../decisions/calls/paths.ts';
 import { hasPrivatePort, hostsWithPrivateCalls } from '../../decisions/calls/private-calls.ts';
-import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
+import { referencesOf } from '../../decisions/calls/references.ts';
+import { finalSitesOf, type Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
 import { clusterPortsOf, needsPrivatePort } from '../../decisions/ports/cluster-ports.ts';
 import { publishedPortsOf } from '../../decisions/ports/declared-ports.ts';
@@ -16,12 +17,13 @@ import type { Situation } from '../../input/situation.ts';
 import { findingOn, type Findings, refusal } from '../finding.ts';
 
 export function* checkPrivatePorts(situation: Situation, placements: readonly Placement[]): Findings {
-  const instances = instancesOf(situation, placements);
   for (const site of placements.flatMap(({ targets }) => targets)) yield* checkPublished(site);
   if (situation.project.isExcerpt || situation.phase === 'preparation') return;
   for (const { service, targets } of placements) {
-    for (const [callee] of targets.length > 0 ? instances : [])
-      if (callee !== undefined && callee.service !== service) yield* checkSharedNetwork(situation, service, callee);
+    for (const callee of targets.length > 0 ? referencesOf(situation.project, service) : []) {
+      const [site] = finalSitesOf(situation, placements, callee);
+      if (site !== undefined && callee !== service) yield* checkSharedNetwork(situation, service, site);
+    }
   }
 }
 
@@ -74,6 +76,7 @@ export function* checkKernels(
   placements: readonly Placement[],
   calls: readonly Call[],
 ): Findings {
+  if (situation.hosts.every((host) => host.supportsPrivatePorts !== false)) return;
   for (const path of pathsTo(situation, placements, hasPrivatePort)) {
     for (const { name } of [path.from, path.to[0]!.host].filter((host) => host.supportsPrivatePorts === false)) {
       yield findingOn(

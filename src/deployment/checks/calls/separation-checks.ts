@@ -1,16 +1,18 @@
 /** Names what works on one host, and what the derivation cannot carry to several. */
-import { describeLanRoute } from '../../decisions/calls/default-route.ts';
+import { describeLanRoute, lanRouteOf } from '../../decisions/calls/default-route.ts';
 import { groundOfCall } from '../../decisions/calls/grounds.ts';
 import { inlineConfigsOf, mentionsOf, settingsTextOf, udpMentionsOf } from '../../decisions/calls/mentions.ts';
 import { sharesNetwork } from '../../decisions/calls/networks.ts';
-import { aliasesOf, resolverLine } from '../../decisions/calls/obstacles.ts';
+import { resolverLine } from '../../decisions/calls/obstacles.ts';
+import { aliasesOf, fixedAddressesOf, referencesOf } from '../../decisions/calls/references.ts';
 import { derivesResolver, mayUseAgent } from '../../decisions/calls/resolver.ts';
-import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
-import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
+import { finalSitesOf, instancesOf, type Placement } from '../../decisions/placement/placement.ts';
+import { apartFrom, hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
 import { settingsOf } from '../../decisions/placement/variables.ts';
 import { declaredPortsOf } from '../../decisions/ports/declared-ports.ts';
 import { derivedPortsOf } from '../../decisions/ports/port-labels.ts';
 import { isError } from '../../decisions/severity.ts';
+import { inProjectOrder } from '../../input/lookups.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Finding, findingOn, type Findings, refusalOrWarning, warning } from '../finding.ts';
 
@@ -32,12 +34,17 @@ export function* checkSeparations(
   const { project } = situation;
   if (project.block === undefined || project.isExcerpt) return;
   const reported = new Set(earlier.map(({ obstacle }) => obstacle));
-  const instances = instancesOf(situation, placements);
+  const limited = instancesOf(situation, placements).flatMap(([site]) =>
+    site && isLimitedCallee(site) ? site.service : [],
+  );
   for (const { service, targets } of placements) {
-    for (const to of instances) {
-      const from = targets.filter(({ host }) => !to.some((site) => site.host === host));
-      const callee = to[0]?.service;
-      if (callee === undefined || callee.isJob || from.length === 0) continue;
+    const callees = targets.some((site) => isLimitedCaller(situation, site))
+      ? project.services.values()
+      : inProjectOrder(project, [...referencesOf(project, service), ...limited]);
+    for (const callee of callees) {
+      const to = finalSitesOf(situation, placements, callee);
+      const from = apartFrom(targets, to);
+      if (to.length === 0 || callee.isJob || from.length === 0) continue;
       if (!sharesNetwork(service, callee, project.services)) continue;
       yield* checkLocalNames(situation, { from, to });
       yield* checkUdp(situation, { from, to });
@@ -49,6 +56,18 @@ export function* checkSeparations(
     }
   }
 }
+
+/** Such a service gets a finding even if no other one refers to it. */
+const isLimitedCallee = (site: Site): boolean =>
+  derivedPortsOf(site).omitted.length > 0 ||
+  (declaredPortsOf(site, 'udp').length > 0 && declaredPortsOf(site, 'tcp').length === 0);
+
+/** Such a service gets a finding even if it refers to no other one. */
+const isLimitedCaller = (situation: Situation, site: Site): boolean =>
+  lanRouteOf(site) !== undefined || bypassesAgent(situation, site);
+
+const bypassesAgent = (situation: Situation, site: Site): boolean =>
+  site.service.definition.dns !== undefined && !mayUseAgent(situation, site);
 
 /** An image or a mounted file may have a call that the script cannot see. That is worth a warning when the hosts change. */
 const isNew = ({ from, to }: Separation): boolean => [...from, ...to].some(({ containers }) => containers.length === 0);
@@ -70,8 +89,7 @@ function* checkLocalNames(situation: Situation, separation: Separation): Finding
     const [name, alias] = link.split(':');
     return name === callee.name ? (alias ?? []) : [];
   });
-  const addresses = Object.values(callee.definition.networks ?? {}).flatMap((each) => each?.ipv4_address ?? []);
-  const names = [...new Set([...aliasesOf(callee), ...linked, ...addresses])].filter(
+  const names = [...new Set([...aliasesOf(callee), ...linked, ...fixedAddressesOf(callee)])].filter(
     (name) => !situation.project.services.has(name),
   );
   const remedy = `Use the name ${callee.name} instead, or give ${caller.name} the same hosts:\n  ${hostsLine(to)}`;
@@ -139,7 +157,7 @@ function* warnOfLimits(situation: Situation, { from, to }: Separation): Findings
       `SERVICE_NAME keeps the name ${name} on its own host. If another host calls it, replace that label with:\n  SERVICE_ALIAS: ${ownName}`,
     );
   }
-  for (const site of from.filter((each) => caller.definition.dns !== undefined && !mayUseAgent(situation, each))) {
+  for (const site of from.filter((each) => bypassesAgent(situation, each))) {
     yield warning(
       `The "dns" of ${caller.name} does not resolve the services on other hosts. If it calls one, remove that setting, or put the agent first:\n  ${resolverLine(site)}`,
     );

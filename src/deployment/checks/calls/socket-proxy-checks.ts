@@ -1,7 +1,7 @@
 /** Finds the services that a proxy would lose, because it reads the Docker socket of another host. */
 import { methodOf } from '../../decisions/actions/method.ts';
 import { mentionsOf, settingsTextOf } from '../../decisions/calls/mentions.ts';
-import { instancesOf, type Placement } from '../../decisions/placement/placement.ts';
+import { instancesOf, type Placement, placementOf } from '../../decisions/placement/placement.ts';
 import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
 import type { Container, Host } from '../../input/hosts.ts';
 import type { Service } from '../../input/project.ts';
@@ -39,12 +39,12 @@ const hasSocket = ({ mounts }: Service | Container): boolean =>
 
 export function* checkSocketProxies(situation: Situation, placements: readonly Placement[]): Findings {
   const instances = instancesOf(situation, placements).filter((sites) => sites.length > 0);
-  const isPlaced = (sites: readonly Site[]): boolean => placements.some(({ targets }) => targets === sites);
+  const isPlaced = (sites: readonly Site[]): boolean => placementOf(placements, sites[0]!.service) !== undefined;
   for (const kind of kinds) {
     const proxies = proxiesOf(kind, instances);
     let hasAdvisedEnabling = false;
     for (const sites of instances.filter((each) => kind.hasRoute(each[0]!.service) && !proxies.includes(each))) {
-      const placement = placements.find(({ targets }) => targets === sites);
+      const placement = placementOf(placements, sites[0]!.service);
       if (proxies.length === 0 && placement !== undefined) yield* checkForeignProxy(situation, kind, placement);
       else if (proxies.length > 0 && [sites, ...proxies].some(isPlaced)) {
         const findings: readonly ProxyFinding[] = [

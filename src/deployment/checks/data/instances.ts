@@ -1,8 +1,8 @@
 /** Finds the containers that would get separate data on several hosts, although the user expects them to share it. */
 import { formatList } from '../../../views/index.ts';
 import { isUnresolved } from '../../decisions/data/places.ts';
-import { type Placement, unknownHostsOf } from '../../decisions/placement/placement.ts';
-import { hostNames, hostsLine, isActive, isStateful, type Site, sitesOf } from '../../decisions/placement/sites.ts';
+import { finalSitesOf, type Placement, unknownHostsOf } from '../../decisions/placement/placement.ts';
+import { apartFrom, hostNames, hostsLine, isActive, isStateful, type Site } from '../../decisions/placement/sites.ts';
 import { declaresSeparateVolumes, settingsOf } from '../../decisions/placement/variables.ts';
 import { isError } from '../../decisions/severity.ts';
 import { isDataName, isSharedSource } from '../../input/data-names.ts';
@@ -117,14 +117,14 @@ function splitVolume(
   const volumes = service.mounts.filter((mount) => mount.source !== '' && !isUnresolved(mount));
   // A job's container has exited, so it is not active.
   const added = targets.filter((site) => site.containers.length === 0 && !declaresSeparateVolumes(site));
+  if (volumes.length === 0 || added.length === 0) return undefined;
   for (const other of situation.project.services.values()) {
     const shared = volumes.find((own) =>
       other.mounts.some(({ source, holdsData }) => isSharedSource(source, own.source) && (holdsData || own.holdsData)),
     );
     if (other === service || shared === undefined) continue;
-    const otherSites =
-      all.find((each) => each.service === other)?.targets ?? sitesOf(situation, other).filter(isActive);
-    const apart = added.filter(({ host }) => !otherSites.some((site) => site.host === host));
+    const otherSites = finalSitesOf(situation, all, other);
+    const apart = apartFrom(added, otherSites);
     if (apart.length === 0 || otherSites.length === 0) continue;
     // If both are new, only the later one is told to move, because the two remedies would undo each other.
     const isOtherRefused = otherSites.some(

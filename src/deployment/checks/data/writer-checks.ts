@@ -1,7 +1,7 @@
 /** Checks that no container starts on data to which another one still writes, as after a rename. */
 import { namesOf } from '../../decisions/actions/leftovers.ts';
 import { predecessorsOf } from '../../decisions/actions/removal.ts';
-import type { Placement } from '../../decisions/placement/placement.ts';
+import { leavingFrom, type Placement, targetsOn } from '../../decisions/placement/placement.ts';
 import { isActive, type Site } from '../../decisions/placement/sites.ts';
 import { isStoreImage, runsStoreServer } from '../../decisions/stores/known-stores.ts';
 import { isBackupName, runsStore } from '../../decisions/stores/recognition.ts';
@@ -63,8 +63,7 @@ export function* checkWriters(
 function* checkFormerServices(situation: Situation, site: Site, all: readonly Placement[], isStore: boolean): Findings {
   const { request, project } = situation;
   const { service, host } = site;
-  const leaving = all.flatMap((each) => each.leaving);
-  const stoppedFirst = predecessorsOf(site, leaving).map((each) => each.service.name);
+  const stoppedFirst = predecessorsOf(site, leavingFrom(all, host)).map((each) => each.service.name);
   const isOwn = ({ container }: Writer): boolean => container.project === project.name;
   const writers = writersOf(site).filter((each) => !isOwn(each) || !stoppedFirst.includes(each.container.service));
   const stores = isStore ? writers.filter((each) => isFormerStore(situation, site, each)) : [];
@@ -113,13 +112,12 @@ function* warnOfDeclaredWriters({ project }: Situation, site: Site, all: readonl
   const { service, host } = site;
   for (const mount of storeDataOf(site)) {
     const isTwin = (other: Site): boolean =>
-      other.host === host &&
       other.service.name > service.name &&
       other.service.mounts.some(
         (each) => each.holdsData && each.source === mount.source && each.target === mount.target,
       ) &&
       runsStore(project, other);
-    const twin = all.flatMap(({ targets }) => targets).find(isTwin);
+    const twin = targetsOn(all, host).find(isTwin);
     if (twin === undefined && service.replicas === 1) continue;
     const subject = twin ? `${service.name} and ${twin.service.name}` : `The replicas of ${service.name}`;
     yield warning(

@@ -1,5 +1,6 @@
 /** Finds the containers that an interrupted deployment has left, and decides how they return to a consistent state. */
 import type { Container } from '../../input/hosts.ts';
+import { containersNamed } from '../../input/lookups.ts';
 import { restartPolicyOf } from '../../input/project.ts';
 import { isProven } from '../../input/verdicts.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
@@ -29,7 +30,7 @@ export const namesOf = (containers: readonly Container[]): string[] => container
 export const trialNameOf = ({ service }: Site): string => `${service.project}-${service.name}-trial`;
 
 export const trialsOf = (site: Site): readonly Container[] =>
-  site.host.containers.filter(({ name, isOneOff }) => isOneOff && name === trialNameOf(site));
+  containersNamed(site.host, trialNameOf(site)).filter(({ isOneOff }) => isOneOff);
 
 /** Marks a container with data that was stopped for a successor. deploy/application/steps.sh has the same suffix. */
 const asideSuffix = '-previous';

@@ -1,6 +1,7 @@
 /** Chooses how the containers of one service on one host are replaced. */
 import { mayBeJob } from '../../../host/registrator/index.ts';
 import { type Container, type ContainerMount, isFixedPort } from '../../input/hosts.ts';
+import { dependentsOf } from '../../input/lookups.ts';
 import { type Project, restartPolicyOf, type Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
@@ -47,8 +48,8 @@ export const startsFirst = (site: Site): boolean =>
   updateConfigOf(site).order === 'start-first' && exclusiveResourceOf(site) === undefined;
 
 /** Returns the setting for which only Compose itself can replace the containers. */
-export function reasonForCompose({ services }: Project, { service }: Site): string | undefined {
-  const isAttached = [...services.values()].some((each) =>
+export function reasonForCompose(project: Project, { service }: Site): string | undefined {
+  const isAttached = [service, ...dependentsOf(project, service)].some((each) =>
     each.dependencies.some((other) => other.isAttached && (each === service || other.name === service.name)),
   );
   if (isAttached) return "a network, processes or volumes that it shares with another service's container";
@@ -100,11 +101,9 @@ function mayBeWorker(site: Site): boolean {
 }
 
 /** Whether a service that looks like a server is stopped first only because no setting shows that it is one. */
-export function hasAvoidableDowntime({ services }: Project, site: Site): boolean {
-  const { name, definition } = site.service;
+export function hasAvoidableDowntime(project: Project, site: Site): boolean {
   const looksLikeServer =
-    definition.expose !== undefined ||
-    [...services.values()].some(({ dependencies }) => dependencies.some((each) => each.name === name));
+    site.service.definition.expose !== undefined || dependentsOf(project, site.service).length > 0;
   const isUndecided = !isStateful(site) && updateConfigOf(site).order === undefined;
   return isUndecided && canOverlap(site) && looksLikeServer;
 }

@@ -2,7 +2,7 @@
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Call, callsFrom } from '../calls/calls.ts';
-import type { Placement } from '../placement/placement.ts';
+import { leavingFrom, type Placement } from '../placement/placement.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
 import { type Action, type Convergence, effectOf } from './action.ts';
 import { converge } from './convergence.ts';
@@ -33,6 +33,7 @@ export function schedule(situation: Situation, placements: readonly Placement[],
       if (effectOf(action) === 'update') updates.get(action.site.service.name)!.push(action.site);
     }
   };
+  const awaitedHealthy = awaitedHealthyOf(placements);
   const pending = new Set(placements.flatMap(({ leaving }) => leaving));
   const take = (sites: readonly Site[]): readonly Site[] => sites.filter((site) => pending.delete(site));
   // A service that only a variable names can come later in the order. It must respond already if it does not change.
@@ -45,7 +46,7 @@ export function schedule(situation: Situation, placements: readonly Placement[],
   function deployTo(site: Site, leaving: readonly Site[]): Action {
     const { service, containers } = site;
     const readyCalls = callsFrom(calls, site).filter(isReady);
-    const predecessors = take(predecessorsOf(site, [...pending]));
+    const predecessors = take(predecessorsOf(site, leavingFrom(placements, site.host)));
     const isRenamed = containers.length === 0 && predecessors.every((each) => canReturnTo(each, site));
     if (predecessors.length > 0 && isRenamed) return { kind: 'supersede', site, predecessors, readyCalls };
     append(...predecessors.map(removalOf));
@@ -66,7 +67,7 @@ export function schedule(situation: Situation, placements: readonly Placement[],
     for (const site of targets.toSorted((a, b) => isServing(a) - isServing(b))) {
       const action = deployTo(site, leaving);
       // An unchanged service that fails must not prevent the deployment of its fix, which may be in another service.
-      if (action.kind === 'wait' && !isAwaitedHealthy(service, placements)) deferred.push(action);
+      if (action.kind === 'wait' && !awaitedHealthy.has(service.name)) deferred.push(action);
       else if (action.kind === 'confirm') confirmations.push(action);
       else append(action);
     }
@@ -87,8 +88,7 @@ export function schedule(situation: Situation, placements: readonly Placement[],
   };
 }
 
-function isAwaitedHealthy({ name }: Service, placements: readonly Placement[]): boolean {
-  return placements.some(({ service }) =>
-    service.dependencies.some((each) => each.name === name && each.condition === 'service_healthy'),
-  );
+function awaitedHealthyOf(placements: readonly Placement[]): ReadonlySet<string> {
+  const dependencies = placements.flatMap(({ service }) => service.dependencies);
+  return new Set(dependencies.flatMap(({ name, condition }) => (condition === 'service_healthy' ? name : [])));
 }

@@ -1,11 +1,16 @@
 /** Lists the calls between hosts that a Compose file says its services need. */
+import { memoize } from '../../../base/lib/index.ts';
+import type { Host } from '../../input/hosts.ts';
+import { indexBy } from '../../input/lookups.ts';
+import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
-import { instancesOf, type Placement } from '../placement/placement.ts';
-import type { Site } from '../placement/sites.ts';
+import { finalSitesOf, type Placement } from '../placement/placement.ts';
+import { apartFrom, type Site } from '../placement/sites.ts';
 import { needsPrivatePort } from '../ports/cluster-ports.ts';
 import { declaredPortsOf } from '../ports/declared-ports.ts';
 import { inlineConfigsOf, type Mention, mentionsOf, settingsTextOf } from './mentions.ts';
 import { sharesNetwork } from './networks.ts';
+import { referencesOf } from './references.ts';
 
 export interface Call {
   readonly from: Site;
@@ -27,13 +32,12 @@ export interface Call {
 export function findCalls(situation: Situation, placements: readonly Placement[]): readonly Call[] {
   const { project } = situation;
   if (project.isExcerpt) return [];
-  const instances = instancesOf(situation, placements);
   return placements.flatMap(({ service: caller, targets }) => {
     const [settings, configs] = [settingsTextOf(caller), inlineConfigsOf(caller)];
-    return instances.flatMap((to): Call[] => {
-      const callee = to[0]?.service;
-      const remote = targets.filter(({ host }) => !to.some((site) => site.host === host));
-      if (callee === undefined || remote.length === 0) return [];
+    return referencesOf(project, caller).flatMap((callee): Call[] => {
+      const to = finalSitesOf(situation, placements, callee);
+      const remote = apartFrom(targets, to);
+      if (to.length === 0 || remote.length === 0) return [];
       const dependency = caller.dependencies.find(({ name }) => name === callee.name);
       const isAttached = dependency?.isAttached ?? false;
       const mentions = mentionsOf(settings, callee.name).filter((each) => !isUdp(to[0]!, each));
@@ -61,5 +65,18 @@ function isUdp(site: Site, { port }: Mention): boolean {
   );
 }
 
+const keyOf = ({ name }: Service, host: Host): string => `${name} ${host.name}`;
+
+const indexesOf = memoize((calls: readonly Call[]) => ({
+  byCaller: indexBy(calls, ({ from }) => [keyOf(from.service, from.host)]),
+  byCallee: indexBy(calls, ({ to }) => [to[0]!.service]),
+  byHost: indexBy(calls, ({ from }) => [from.host]),
+}));
+
 export const callsFrom = (calls: readonly Call[], { service, host }: Site): readonly Call[] =>
-  calls.filter(({ from }) => from.service === service && from.host === host);
+  indexesOf(calls).byCaller(keyOf(service, host));
+
+export const callsFromHost = (calls: readonly Call[], host: Host): readonly Call[] => indexesOf(calls).byHost(host);
+
+export const callsTo = (calls: readonly Call[], service: Service): readonly Call[] =>
+  indexesOf(calls).byCallee(service);

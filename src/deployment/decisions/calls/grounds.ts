@@ -1,14 +1,14 @@
 /** Decides how certain it is that a call is needed. */
 import type { Situation } from '../../input/situation.ts';
-import { isActive, type Site, sitesOf } from '../placement/sites.ts';
+import { isActive, type Site, siteOf } from '../placement/sites.ts';
 import type { Ground } from '../severity.ts';
-import type { Call } from './calls.ts';
+import { type Call, callsFromHost } from './calls.ts';
 import type { Path } from './paths.ts';
 
 /** A guess about a call is only a hint while both services stay as they are, because nothing can get worse. */
 export function groundOfCall(situation: Situation, { from, to, need }: Pick<Call, 'from' | 'to' | 'need'>): Ground {
   if (need !== 'named') return need === 'declared' ? 'declared' : 'hint';
-  const isSeparated = sitesOf(situation, to[0]!.service).some((site) => site.host === from.host && isActive(site));
+  const isSeparated = isActive(siteOf(to[0]!.service, from.host));
   return !isSeparated && [from, ...to].every((site) => staysUnchanged(situation, site)) ? 'hint' : 'guess';
 }
 
@@ -21,7 +21,7 @@ function staysUnchanged({ request, phase }: Situation, site: Site): boolean {
 }
 
 export function groundOfPath({ from, to }: Path, calls: readonly Call[]): Ground {
-  const usesPath = (call: Call): boolean =>
-    call.from.host === from && to.some(({ service }) => service === call.to[0]!.service);
-  return calls.some((call) => call.need === 'declared' && usesPath(call)) ? 'declared' : 'guess';
+  const callees = new Set(to.map(({ service }) => service));
+  const needsPath = (call: Call): boolean => call.need === 'declared' && callees.has(call.to[0]!.service);
+  return callsFromHost(calls, from).some(needsPath) ? 'declared' : 'guess';
 }

@@ -1,4 +1,5 @@
 /** Finds the host names in the parts of a Compose file that tell a program what to call. */
+import { memoize } from '../../../base/lib/index.ts';
 import type { Service } from '../../input/project.ts';
 
 /** These variables hold the name of an image, as in `redis:7`, or the name under which the service itself is reached. */
@@ -12,11 +13,11 @@ export interface Mention {
 }
 
 /** Returns the variables and the command of a service. */
-export function settingsTextOf({ definition: { environment = {}, entrypoint, command } }: Service): string {
+export const settingsTextOf = memoize(({ definition: { environment = {}, entrypoint, command } }: Service): string => {
   const variables = Object.entries(environment).filter(([key]) => !notAnAddress.test(key));
   const words = [entrypoint ?? [], command ?? []].flat().map(String);
   return [...variables.map(([key, value]) => `${key}=${String(value)}`), words.join(' ')].join('\n');
-}
+});
 
 export function inlineConfigsOf({ copiedFiles }: Service): string {
   return copiedFiles.flatMap((file) => ('content' in file ? file.content : [])).join('\n');
@@ -29,6 +30,7 @@ export const mentionsOf = (text: string, name: string): readonly Mention[] => fi
 export const udpMentionsOf = (text: string, name: string): readonly Mention[] => find(text, name, true);
 
 function find(text: string, name: string, isUdp: boolean): readonly Mention[] {
+  if (!text.includes(name)) return [];
   const word = name.replaceAll(/\W/g, String.raw`\$&`);
   const port = String.raw`:(\d{1,5})(?![\w.@])`;
   const introduction = String.raw`(?:\/\/|@|(?:HOST|HOSTNAME|SERVER|ADDR|ADDRESS|[Hh]ost|Server)=|\s(?:-h|--host) )`;

@@ -2,7 +2,7 @@
 import type { Service } from '../../input/project.ts';
 
 /** Returns the names of a service's Docker networks. A container in another one's network has those of that container. */
-function networkNamesOf(service: Service, services: ReadonlyMap<string, Service>): readonly string[] {
+export function networkNamesOf(service: Service, services: ReadonlyMap<string, Service>): readonly string[] {
   const { network_mode: mode } = service.definition;
   if (mode === undefined) return service.networks.map(({ name }) => name);
   const owner = services.get(/^service:(.+)/.exec(mode)?.[1] ?? '');

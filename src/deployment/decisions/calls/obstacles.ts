@@ -1,5 +1,5 @@
 /** Finds the reasons in a Compose file why a call between hosts cannot work. */
-import { hasOnlyInternalNetworks, type Service } from '../../input/project.ts';
+import { hasOnlyInternalNetworks } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { hostsLine, type Site } from '../placement/sites.ts';
 import { settingsOf } from '../placement/variables.ts';
@@ -8,6 +8,7 @@ import { derivesPorts, formatClusterPorts } from '../ports/port-labels.ts';
 import type { Call } from './calls.ts';
 import { describeLanRoute } from './default-route.ts';
 import { inlineConfigsOf, mentionsOf, settingsTextOf } from './mentions.ts';
+import { aliasesOf } from './references.ts';
 import { derivesResolver, mayUseAgent } from './resolver.ts';
 
 /** Each result completes a sentence that ends with "because". */
@@ -21,7 +22,7 @@ export function obstaclesOf(situation: Situation, call: Call): readonly string[]
   const usesOnlyFullNames = addresses.includes('.consul') && !call.usesShortName;
 
   // A service with its own resolver or ports may be called through the LAN.
-  const derivedSites = [...(derivesResolver(caller) ? [call.from] : []), ...call.to.filter(derivesPorts).slice(0, 1)];
+  const derivedSites = [derivesResolver(caller) ? call.from : [], call.to.find(derivesPorts) ?? []].flat();
   obstacles.push(...derivedSites.flatMap((site) => describeLanRoute(site) ?? []));
   if (!mayUseAgent(situation, call.from)) {
     obstacles.push(
@@ -117,12 +118,4 @@ function needsOtherNetwork({ to, ports }: Call): boolean {
     !listed.some(({ isPrivate }) => isPrivate) ||
     listed.some(({ port, isPrivate }) => !isPrivate && ports.includes(port))
   );
-}
-
-/** Returns the names that Docker resolves to a service's containers on their own host. */
-export function aliasesOf({
-  definition: { container_name: containerName, hostname, networks = {} },
-}: Service): string[] {
-  const aliases = Object.values(networks).flatMap((each) => each?.aliases ?? []);
-  return [containerName, hostname, ...aliases].filter((name) => name !== undefined);
 }

@@ -4,7 +4,7 @@ import type { Host } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
 import { instancesOf, type Placement } from '../placement/placement.ts';
 import type { Site } from '../placement/sites.ts';
-import { sharesNetwork } from './networks.ts';
+import { networkNamesOf } from './networks.ts';
 
 export interface Path {
   readonly from: Host;
@@ -19,13 +19,14 @@ export function pathsTo(
   placements: readonly Placement[],
   isCallee: (site: Site) => boolean,
 ): readonly Path[] {
+  const { services } = situation.project;
   const sites = instancesOf(situation, placements).flat();
   const callees = sites.filter(isCallee);
   return [...groupBy(sites, ({ host }) => host.name).values()].flatMap((callers) => {
     const from = callers[0]!.host;
+    const networks = new Set(callers.flatMap(({ service }) => networkNamesOf(service, services)));
     const reachable = callees.filter(
-      ({ host, service }) =>
-        host !== from && callers.some((caller) => sharesNetwork(caller.service, service, situation.project.services)),
+      ({ host, service }) => host !== from && networkNamesOf(service, services).some((name) => networks.has(name)),
     );
     return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, callers, to }));
   });

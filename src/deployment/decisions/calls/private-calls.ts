@@ -1,7 +1,8 @@
 /** Finds the hosts whose agents must support private ports. */
+import { groupBy } from '../../../views/index.ts';
 import type { Host } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
-import { instancesOf, type Placement } from '../placement/placement.ts';
+import { instancesOf, type Placement, placementOf } from '../placement/placement.ts';
 import type { Site } from '../placement/sites.ts';
 import { clusterPortsOf } from '../ports/cluster-ports.ts';
 import { derivesPorts } from '../ports/port-labels.ts';
@@ -18,14 +19,20 @@ export function hasPrivatePort(site: Site): boolean {
 export function hostsWithPrivateCalls(situation: Situation, placements: readonly Placement[]): readonly Host[] {
   const { services } = situation.project;
   const sites = instancesOf(situation, placements).flat();
-  const isDeployed = (site: Site): boolean => placements.some(({ targets }) => targets.includes(site));
+  const isDeployed = ({ service }: Site): boolean => placementOf(placements, service) !== undefined;
   const mayCall = ({ service: caller }: Site, { service: callee }: Site): boolean =>
     sharesNetwork(caller, callee, services) || caller.dependencies.some(({ name }) => name === callee.name);
-  const involved = sites
-    .filter(hasPrivatePort)
-    .flatMap((callee) => [
-      ...(isDeployed(callee) ? [callee] : []),
-      ...sites.filter((caller) => (isDeployed(caller) || isDeployed(callee)) && mayCall(caller, callee)),
-    ]);
-  return [...new Set(involved.map(({ host }) => host))];
+  const involved = new Set<Host>();
+  // The first callee usually involves all hosts, which leaves no sites to examine for the others.
+  let uninvolved = sites;
+  for (const [, callees] of groupBy(sites.filter(hasPrivatePort), ({ service }) => service.name)) {
+    const callee = callees[0]!;
+    const own = isDeployed(callee) ? callees : [];
+    const callers = uninvolved.filter(
+      (caller) => (isDeployed(caller) || isDeployed(callee)) && mayCall(caller, callee),
+    );
+    for (const { host } of [...own.slice(0, 1), ...callers, ...own]) involved.add(host);
+    uninvolved = uninvolved.filter(({ host }) => !involved.has(host));
+  }
+  return [...involved];
 }

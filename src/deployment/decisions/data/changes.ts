@@ -6,6 +6,7 @@ import { isDataMount } from '../../../base/lib/index.ts';
 import { overlap } from '../../input/data-names.ts';
 import type { Container, ContainerMount, Host } from '../../input/hosts.ts';
 import { repositoryOf } from '../../input/images.ts';
+import { unplannedContainersOn } from '../../input/lookups.ts';
 import type { Mount, Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isFailing } from '../../input/verdicts.ts';
@@ -81,9 +82,8 @@ function isSamePath({ dataLinks }: Host, container: Container, old: ContainerMou
 /** A new service may have run under a name that has left the file. */
 function renamesOf({ project }: Situation, site: Site): readonly Change[] {
   const { host, service } = site;
-  const containers = host.containers.filter(
-    (each) =>
-      each.project === project.name && !each.isOneOff && (project.services.get(each.service)?.replicas ?? 0) === 0,
+  const containers = unplannedContainersOn(project, host).filter(
+    (each) => each.project === project.name && !each.isOneOff,
   );
   const hasSameImage = ({ image }: Container): boolean => repositoryOf(image) === repositoryOf(service.image);
   return compare({ host, containers }, site).filter(

@@ -1,5 +1,6 @@
 /** Says where the files of a mount are, and what is known about them. */
 import { type Host, linkedPathOf } from '../../input/hosts.ts';
+import { containersMounting } from '../../input/lookups.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Placement } from '../placement/placement.ts';
 import type { Site } from '../placement/sites.ts';
@@ -30,7 +31,7 @@ export const isUnresolved = ({ relativePath, data, existing }: Mount): boolean =
 export const isAbsentFile = ({ isAbsent, source }: Mount): boolean => isAbsent === true && fileName.test(source);
 
 export const isMountedBy = ({ containers }: Pick<Site, 'containers'>, source: string): boolean =>
-  containers.some(({ mounts }) => mounts.some((each) => each.source === source));
+  containersMounting(containers, source).length > 0;
 
 /** A volume that a container mounts is not measured, and counts as filled. */
 export function stateOf(host: Host, mount: Mount): 'filled' | 'empty' | 'unknown' {

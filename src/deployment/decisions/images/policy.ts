@@ -1,6 +1,7 @@
 /** Decides whether an image is pulled, built or used as it is. A stated policy pulls what `docker compose up` would pull. */
 import type { Host } from '../../input/hosts.ts';
 import { type Image, isImageId, repositoryOf } from '../../input/images.ts';
+import { usersOfImage } from '../../input/lookups.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { acquisitionOfEarlierScript } from '../../script/released-scripts.ts';
@@ -24,8 +25,8 @@ const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600
 /** Returns the image that had this name before any pull or build. It prefers a host that runs the service, and then the newest image. */
 export function presentImageOf({ service, sites }: Source): Holding | undefined {
   const platform = service.definition.platform?.replace('x86_64', 'amd64').replace('aarch64', 'arm64');
-  const runs = ({ host }: Holding): number =>
-    Number(sites.some((site) => site.host === host && site.containers.length > 0));
+  const occupied = new Set(sites.flatMap(({ host, containers }) => (containers.length > 0 ? host : [])));
+  const runs = ({ host }: Holding): number => Number(occupied.has(host));
   return sites
     .flatMap(({ host }) => {
       const image = host.initialImages.get(service.image);
@@ -84,7 +85,7 @@ function isBuiltDespitePolicy(situation: Situation, source: Source): boolean {
     (build.project === undefined ? !isBuiltWithTag(source.service) : build.project === project.name);
   const present = presentImageOf(source)?.image;
   if (present === undefined || !isOwnBuild(present) || laterTagOf(situation, source) !== undefined) return false;
-  const users = [...project.services.values()].filter((each) => each.image === image);
+  const users = usersOfImage(project, image);
   const sites = users.flatMap((each) => sitesOf(situation, each));
   // The containerd store can delete a running image when a build takes its name.
   const runsOwnBuild = situation.hosts.some((host) =>

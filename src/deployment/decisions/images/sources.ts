@@ -2,6 +2,7 @@
 import { groupBy } from '../../../views/index.ts';
 import { agentImageOf, type Host } from '../../input/hosts.ts';
 import { isImageId } from '../../input/images.ts';
+import { usersOfImage } from '../../input/lookups.ts';
 import type { Project, Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { Placement } from '../placement/placement.ts';
@@ -47,9 +48,7 @@ export function sourcesOf(situation: Situation, placements: readonly Placement[]
 /** A worker often names the image that another service builds, and that service may run on other hosts. */
 function builderOf(project: Project, service: Service): Service {
   if (service.definition.build !== undefined) return service;
-  return (
-    [...project.services.values()].find((each) => each.image === service.image && each.definition.build) ?? service
-  );
+  return usersOfImage(project, service.image).find(({ definition }) => definition.build) ?? service;
 }
 
 /** One `pull_policy` decides for all services that share an image. */

@@ -22,7 +22,7 @@ interface Copy {
 /** The keys are the paths on the workstation. */
 export type Copies = ReadonlyMap<string, Copy>;
 
-export const copiedMountsOf = (sites: readonly Site[]): readonly Mount[] =>
+const copiedMountsOf = (sites: readonly Site[]): readonly Mount[] =>
   sites.flatMap(({ service }) => service.mounts).filter(({ isCopied }) => isCopied);
 
 /** The report refers to a path by its index in this list, because a heading cannot hold every path. */

@@ -1,10 +1,13 @@
 /** Decides on which hosts each service runs after the deployment. */
+import { memoize } from '../../../base/lib/index.ts';
 import { namesIn } from '../../input/block.ts';
 import { isSharedSource } from '../../input/data-names.ts';
-import type { Service } from '../../input/project.ts';
+import type { Host } from '../../input/hosts.ts';
+import { dependentsOf, hostNamed, indexBy } from '../../input/lookups.ts';
+import type { Project, Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isSameHost, type UnknownHost } from '../../input/unknown-hosts.ts';
-import { isActive, isListed, isNamedHost, isStateful, rankOf, type Site, sitesOf } from './sites.ts';
+import { activeSitesOf, isActive, isListed, isStateful, rankOf, type Site, sitesOf } from './sites.ts';
 import { settingsOf } from './variables.ts';
 
 /** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
@@ -19,12 +22,37 @@ export interface Placement {
   readonly leaving: readonly Site[];
 }
 
-/** Returns the sites of each service after the deployment. A service that it does not include stays where it runs. */
+const indexesOf = memoize((placements: readonly Placement[]) => ({
+  byService: new Map(placements.map((placement) => [placement.service, placement])),
+  targetsByHost: indexBy(
+    placements.flatMap(({ targets }) => targets),
+    ({ host }) => [host],
+  ),
+  leavingByHost: indexBy(
+    placements.flatMap(({ leaving }) => leaving),
+    ({ host }) => [host],
+  ),
+}));
+
+export const placementOf = (placements: readonly Placement[], service: Service): Placement | undefined =>
+  indexesOf(placements).byService.get(service);
+
+export const targetsOn = (placements: readonly Placement[], host: Host): readonly Site[] =>
+  indexesOf(placements).targetsByHost(host);
+
+export const leavingFrom = (placements: readonly Placement[], host: Host): readonly Site[] =>
+  indexesOf(placements).leavingByHost(host);
+
+/** Returns the sites of a service after the deployment. A service that it does not include stays where it runs. */
+export const finalSitesOf = (
+  situation: Situation,
+  placements: readonly Placement[],
+  service: Service,
+): readonly Site[] => placementOf(placements, service)?.targets ?? activeSitesOf(situation, service);
+
+/** Returns the final sites of each service. */
 export function instancesOf(situation: Situation, placements: readonly Placement[]): readonly (readonly Site[])[] {
-  const placed = new Map(placements.map(({ service, targets }) => [service, targets]));
-  return [...situation.project.services.values()].map(
-    (service) => placed.get(service) ?? sitesOf(situation, service).filter(isActive),
-  );
+  return [...situation.project.services.values()].map((service) => finalSitesOf(situation, placements, service));
 }
 
 /** Returns the placements in the order of `depends_on`. */
@@ -32,7 +60,7 @@ export function place(situation: Situation): readonly Placement[] {
   const { request, project } = situation;
   if (request.service === undefined) {
     const placements = [...project.services.values()].map((service) => placeByFile(situation, service));
-    return placements.map((each) => (each.service.isJob ? withSingleRun(each, placements) : each));
+    return placements.map((each) => (each.service.isJob ? withSingleRun(project, each, placements) : each));
   }
   const service = project.services.get(request.service);
   if (service !== undefined && request.isTask === true) return [placeTask(situation, service)];
@@ -47,17 +75,17 @@ function placeByFile(situation: Situation, service: Service): Placement {
   const unplaced = { service, sites, targets: [], leaving: [] };
   if (service.definition.provider !== undefined) return unplaced;
   const names = namesIn(service.hosts);
-  const targets = select(sites, names);
+  const targets = select(situation, sites, names);
   // A service whose hosts are all skipped keeps the containers that it has elsewhere.
   if (!areUsableHosts(situation, names) || targets.length === 0) return { ...unplaced, targets };
   return { service, sites, targets, leaving: occupied.filter((site) => !targets.includes(site)) };
 }
 
 /** A job runs on its first host. It runs on another one only if it fills a volume that a service there waits for. */
-function withSingleRun(job: Placement, all: readonly Placement[]): Placement {
+function withSingleRun(project: Project, job: Placement, all: readonly Placement[]): Placement {
   const volumes = job.service.mounts.filter(({ holdsData, source }) => holdsData && source !== '');
-  const readers = all
-    .filter(({ service }) => service.dependencies.some(({ name }) => name === job.service.name))
+  const readers = dependentsOf(project, job.service)
+    .map((service) => placementOf(all, service)!)
     .filter(({ service }) =>
       service.mounts.some((mount) => volumes.some(({ source }) => isSharedSource(source, mount.source))),
     )
@@ -72,7 +100,7 @@ function placeRollout(situation: Situation, service: Service): Placement {
   const { request } = situation;
   const sites = sitesOf(situation, service);
   if (request.hosts.length > 0) {
-    return { service, sites, targets: select(sites, request.hosts), leaving: [] };
+    return { service, sites, targets: select(situation, sites, request.hosts), leaving: [] };
   }
   const occupied = sites.filter(({ containers }) => containers.length > 0);
   const hasFailed = (site: Site): boolean =>
@@ -90,13 +118,14 @@ function placeTask(situation: Situation, service: Service): Placement {
   const ranked = sites.toSorted((a, b) => rankOf(a) - rankOf(b));
   const candidates =
     request.hosts.length > 0
-      ? select(sites, request.hosts)
+      ? select(situation, sites, request.hosts)
       : [...ranked.filter(({ containers }) => containers.length > 0), ...ranked.filter(isListed)];
   return { service, sites, targets: candidates.slice(0, 1), leaving: [] };
 }
 
-function select(sites: readonly Site[], names: readonly string[]): Site[] {
-  return [...new Set(names.flatMap((name) => sites.find(({ host }) => isNamedHost(host, name)) ?? []))];
+function select({ hosts }: Situation, sites: readonly Site[], names: readonly string[]): Site[] {
+  const named = new Set(names.flatMap((name) => hostNamed(hosts, name) ?? []));
+  return [...named].map((host) => sites[hosts.indexOf(host)]!);
 }
 
 /** Returns the names that belong to no reachable host. */
@@ -105,7 +134,7 @@ export function absentHostsOf(
   names: readonly string[],
 ): readonly { readonly name: string; readonly cause: UnknownHost['cause'] | undefined }[] {
   return names
-    .filter((name) => !hosts.some((host) => isNamedHost(host, name)))
+    .filter((name) => hostNamed(hosts, name) === undefined)
     .map((name) => ({ name, cause: unknownHosts.find((host) => isSameHost(host.name, name))?.cause }));
 }
 
@@ -118,6 +147,7 @@ export function unknownHostsOf(
   { project, unknownHosts }: Situation,
   { service, sites }: Placement,
 ): readonly UnknownHost[] {
+  if (unknownHosts.length === 0) return [];
   // The cluster knows only the containers that have ports.
   const isVisible =
     service.definition.ports !== undefined || sites.some((site) => settingsOf(site).has('cluster_ports'));

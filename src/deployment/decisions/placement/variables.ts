@@ -1,27 +1,31 @@
 /** Reads the settings that the registrator will find on a new container. */
+import { memoize } from '../../../base/lib/index.ts';
 import { isTrue, variablesOf } from '../../../host/registrator/index.ts';
 import type { Site } from './sites.ts';
 
 /** Returns the `SERVICE_` variables that the user has given the new version, as the registrator reads them. */
-export function allVariablesAt({ service: { definition, image }, host }: Site): ReturnType<typeof variablesOf> {
-  const entries = (values: object = {}): [string, string][] =>
-    Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
-  const labels = { ...host.images.get(image)?.labels, ...Object.fromEntries(entries(definition.labels)) };
-  const environment = entries(definition.environment).map((entry) => entry.join('='));
-  return variablesOf(labels, [...(host.images.get(image)?.environment ?? []), ...environment]);
-}
+export const allVariablesAt = memoize(
+  ({ service: { definition, image }, host }: Site): ReturnType<typeof variablesOf> => {
+    const entries = (values: object = {}): [string, string][] =>
+      Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
+    const labels = { ...host.images.get(image)?.labels, ...Object.fromEntries(entries(definition.labels)) };
+    const environment = entries(definition.environment).map((entry) => entry.join('='));
+    return variablesOf(labels, [...(host.images.get(image)?.environment ?? []), ...environment]);
+  },
+);
 
-export const variablesAt = (site: Site): ReturnType<typeof variablesOf> =>
-  allVariablesAt(site).filter(({ value }) => value !== '');
+export const variablesAt = memoize((site: Site): ReturnType<typeof variablesOf> =>
+  allVariablesAt(site).filter(({ value }) => value !== ''),
+);
 
 /** Returns the checks and the variables for all ports, by keys such as `cluster_ports`. */
-export function settingsOf(site: Site): ReadonlyMap<string, string> {
+export const settingsOf = memoize((site: Site): ReadonlyMap<string, string> => {
   return new Map(
     variablesAt(site)
       .filter(({ key, scope }) => scope.kind === 'all' || key.startsWith('check_'))
       .map(({ key, value }) => [key, value]),
   );
-}
+});
 
 export function declaresSeparateVolumes(site: Site): boolean {
   return isTrue(settingsOf(site).get('separate_volumes') ?? '');

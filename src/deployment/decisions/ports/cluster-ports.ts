@@ -1,4 +1,5 @@
 /** Lists the ports at which other hosts reach a service, whether the user has written its label or it is derived. */
+import { memoize } from '../../../base/lib/index.ts';
 import { parseClusterPortEntries } from '../../../host/registrator/index.ts';
 import type { Site } from '../placement/sites.ts';
 import { settingsOf } from '../placement/variables.ts';
@@ -13,10 +14,10 @@ export function clusterPortsOf(site: Site): readonly ClusterPort[] {
 }
 
 /** A derived label omits some published ports, which calls by name reach anyway. */
-export function calledPortsOf(site: Site): readonly number[] {
+export const calledPortsOf = memoize((site: Site): readonly number[] => {
   const published = derivesPorts(site) ? publishedPortsOf(site.service) : [];
   return [...new Set([...published, ...clusterPortsOf(site)].map(({ port }) => port))];
-}
+});
 
 /**
  * Whether the calls need a private port. If the caller names no port, any of them may do.

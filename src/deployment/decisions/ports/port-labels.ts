@@ -1,4 +1,5 @@
 /** Derives the labels that give a service its cluster ports. They depend only on that service and its image. */
+import { memoize } from '../../../base/lib/index.ts';
 import {
   clusterPortsMax,
   isTrue,
@@ -33,7 +34,7 @@ export function appliesTo({ scope }: Variable, port: number): boolean {
 }
 
 /** Whether the ports are left to the derivation. What the user has written wins, even an empty label. */
-export function derivesPorts(site: Site): boolean {
+export const derivesPorts = memoize((site: Site): boolean => {
   const { block, definition, networks, isJob } = site.service;
   if (block === undefined || isJob || (definition.network_mode ?? 'bridge') !== 'bridge') return false;
   if (networks.length > 0 && networks.every(({ driver = 'bridge' }) => driver !== 'bridge')) return false;
@@ -46,7 +47,7 @@ export function derivesPorts(site: Site): boolean {
     !isTrue(settings.get('internal') ?? '') &&
     !allVariablesAt(site).some((each) => each.scope.kind === 'all' && (each.key === 'cluster_ports' || ignores(each)))
   );
-}
+});
 
 const ignores = ({ key, value, dotted }: Variable): boolean =>
   key === 'ignore' && value !== '' && (!dotted || isTrue(value));
@@ -64,7 +65,7 @@ export function isServer(site: Site): boolean {
 }
 
 /** Returns the ports of the derived label, and the unpublished ones that exceed its limits. */
-export function derivedPortsOf(site: Site): { listed: readonly ClusterPort[]; omitted: readonly number[] } {
+export const derivedPortsOf = memoize((site: Site): { listed: readonly ClusterPort[]; omitted: readonly number[] } => {
   if (!derivesPorts(site)) return { listed: [], omitted: [] };
   const exclusions = variablesAt(site).filter(ignores);
   const isWanted = (port: number): boolean => !exclusions.some((each) => appliesTo(each, port));
@@ -80,7 +81,7 @@ export function derivedPortsOf(site: Site): { listed: readonly ClusterPort[]; om
     .map((port) => ({ port, isPrivate: site.service.block!.hasPrivatePorts && !publishedNumbers.has(port) }));
   while (formatClusterPorts(listed).length > shortValueLengthMax) listed.pop();
   return { listed, omitted: unpublished.slice(listed.length) };
-}
+});
 
 /** Returns what the agent is told about the service's label. */
 export function portOriginAt(site: Site): PortOrigin {

@@ -1,6 +1,7 @@
 /** Tells a store, such as a database, from an application that has a volume for its uploads. */
 import type { Project, Service } from '../../input/project.ts';
 import { mentionsOf, settingsTextOf } from '../calls/mentions.ts';
+import { referencesOf, referrersOf } from '../calls/references.ts';
 import { isStateful, type Site } from '../placement/sites.ts';
 import { calledPortsOf } from '../ports/cluster-ports.ts';
 import { declaredPortsOf } from '../ports/declared-ports.ts';
@@ -16,14 +17,15 @@ function isProxy({ name, definition: { image, command, entrypoint }, mounts }: S
 const needs = (caller: Service, { name }: Service): boolean =>
   caller.dependencies.some((each) => each.name === name) || mentionsOf(settingsTextOf(caller), name).length > 0;
 
-const othersOf = ({ services }: Project, { image }: Service): readonly Service[] =>
-  [...services.values()].filter((each) => each.image !== image && !each.isJob);
+const isOtherThan = ({ image }: Service, other: Service): boolean => other.image !== image && !other.isJob;
 
 /** Others also need an application: its proxy and its workers. Unlike a store, it usually needs a service itself. */
 function clientOf(project: Project, service: Service): Service | undefined {
-  const others = othersOf(project, service);
-  if (isProxy(service) || others.some((each) => needs(service, each))) return undefined;
-  return others.find((each) => needs(each, service) && !isProxy(each));
+  const needsOther = referencesOf(project, service).some((each) => isOtherThan(service, each) && needs(service, each));
+  if (isProxy(service) || needsOther) return undefined;
+  return referrersOf(project, service).find(
+    (each) => isOtherThan(service, each) && needs(each, service) && !isProxy(each),
+  );
 }
 
 /** A decision about an image must be the same before and after the pulls. */
@@ -60,7 +62,9 @@ export function keepsItsImage(project: Project, found: Site): boolean {
   const site = withInitialImage(found);
   if (!isStateful(site) || service.isJob || isProxy(service)) return false;
   const hasStorePort = declaredPortsOf(site, 'tcp').some((port) => storePorts.has(port));
-  return hasStorePort ? othersOf(project, service).length > 0 : clientOf(project, service) !== undefined;
+  return hasStorePort
+    ? [...project.services.values()].some((each) => isOtherThan(service, each))
+    : clientOf(project, service) !== undefined;
 }
 
 /** Whether the service's own command starts a store. A backup sidecar has a store's image, and with it its port. */
@@ -72,7 +76,7 @@ export function runsStore(project: Project, site: Site): boolean {
   if (isBackupName(`${service.name} ${service.image}`)) return false;
   // The entry points of the stores' images pass options on to their servers.
   if (commandLine === '' || commandLine.startsWith('-')) return true;
-  const isClient = [...project.services.values()].some(
+  const isClient = referencesOf(project, service).some(
     (each) => each !== service && !each.isJob && needs(service, each),
   );
   return !isClient && !isBackupName(commandLine);

@@ -88,7 +88,7 @@ function hostsToMeasure({ request, workstation }: Situation, { service, sites, t
 /** Returns the steps that compare a host's containers with the file that is deployed to it. */
 export function comparisonSteps(project: Project, host: string, sites: readonly Site[]): readonly PreparationStep[] {
   const existing = sites.filter(({ containers }) => containers.length > 0);
-  const added = sites.filter((site) => !existing.includes(site)).map(({ service }) => service.name);
+  const added = sites.filter(({ containers }) => containers.length === 0).map(({ service }) => service.name);
   // A new service can also make Compose recreate a network that the host's other services use.
   const hasProject = sites[0]!.host.containers.some((each) => each.project === project.name);
   return [
@@ -104,13 +104,13 @@ export function comparisonSteps(project: Project, host: string, sites: readonly 
  * Before version 2.29.3, the hash of a service includes those of its dependencies that the same command selects. `up`
  * selects one service, so a dry run must not select a service together with one of its dependencies.
  */
-function independentGroups(services: readonly Service[]): readonly (readonly string[])[] {
-  const groups: string[][] = [];
+function independentGroups(services: readonly Service[]): readonly ReadonlySet<string>[] {
+  const groups: Set<string>[] = [];
   // Each service comes after its dependencies.
   for (const { name, dependencies } of services) {
-    const group = groups.find((names) => !dependencies.some((each) => names.includes(each.name)));
-    if (group === undefined) groups.push([name]);
-    else group.push(name);
+    const group = groups.find((names) => !dependencies.some((each) => names.has(each.name)));
+    if (group === undefined) groups.push(new Set([name]));
+    else group.add(name);
   }
   return groups;
 }
