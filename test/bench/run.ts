@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { bundle } from '../helpers/agents/bundle.ts';
+import { portolan, warmCodeCache } from './support/subject.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const benchmarks = readdirSync(import.meta.dirname).filter((name) => existsSync(mainOf(name)));
@@ -37,9 +38,11 @@ if (name !== '' && !benchmarks.includes(name)) {
   console.error(`bench: unknown benchmark "${name}"; expected one of ${benchmarks.join(', ')}`);
   process.exit(2);
 }
+const agent = copyAgent(name);
+await warmCodeCache(portolan(agent));
 const { status } = spawnSync(process.execPath, [...(nodeFlags[name] ?? []), mainOf(name), ...args], {
   cwd: root,
-  env: { ...process.env, PORTOLAN_TEST_BUNDLE: copyAgent(name) },
+  env: { ...process.env, PORTOLAN_TEST_BUNDLE: agent },
   stdio: 'inherit',
 });
 process.exit(status ?? 1);

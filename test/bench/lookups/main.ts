@@ -23,7 +23,7 @@ import {
   progress,
   writeReport,
 } from '../support/report.ts';
-import { consulOrReason, portolan } from '../support/subject.ts';
+import { consulOrReason, portolan, warmCodeCache } from '../support/subject.ts';
 import { measureChecks } from './checks.ts';
 import { measureClients, measureLeaders } from './lookups.ts';
 import { publishLookups, sectionOf } from './publish.ts';
@@ -69,6 +69,7 @@ const reports = join(root, 'test', 'bench', 'results');
 async function measure(settings: Settings): Promise<{ readonly results: Results; readonly machine: Machine }> {
   const results = new Results(rowNames.filter((row) => wanted.includes(row)));
   const loadAtStart = loadavg()[0]!;
+  for (const { subject } of settings.programs) if (!subject.isConsul) await warmCodeCache(subject);
   for (const part of [measureClients, measureLeaders, measureChecks]) await part(settings, results);
   return { results, machine: { ...describeMachine(loadAtStart), node } };
 }

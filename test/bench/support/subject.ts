@@ -209,3 +209,16 @@ export async function timeStart(subject: Subject, port: number): Promise<StartTi
     await running.stop();
   }
 }
+
+/** The first port of the agents that fill a code cache. */
+const warmUpPort = 23_100;
+
+/** Starts a server and a client once. An agent that finds its code cache empty keeps about 20 MB more memory. */
+export async function warmCodeCache(subject: Subject): Promise<void> {
+  const server = new RunningSubject(subject, { port: warmUpPort, servers: 1, node: 'server' });
+  await server.started();
+  const client = new RunningSubject(subject, { port: warmUpPort + 10, joins: server.gossipPort });
+  await client.started();
+  await client.stop();
+  await server.stop();
+}
