@@ -212,6 +212,15 @@ describe('the planner', () => {
     expect(graph.get('deployment/decisions/calls')).toContain('deployment/decisions/ports');
     expect(findCycles(graph)).toEqual([]);
   });
+
+  test('discards the findings of no check, which the compiler would not notice', () => {
+    const code = sources(join(src, 'deployment'))
+      .map((file) => readFileSync(file, 'utf8'))
+      .join('\n');
+    const checks = code.match(/(?<=function\* )\w+/g)!;
+    const bareCall = new RegExp(String.raw`(?:^ *|\) |else )(?:${checks.join('|')})\(.*;$`, 'gm');
+    expect(code.match(bareCall)).toBeNull();
+  });
 });
 
 test('documents that comments refer to exist in the repository', () => {

@@ -1,4 +1,4 @@
-/** The results of the checks. */
+/** Describes the results of the checks. */
 import { type Ground, isError } from '../decisions/severity.ts';
 import type { Situation } from '../input/situation.ts';
 

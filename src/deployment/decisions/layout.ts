@@ -1,4 +1,4 @@
-/** The decisions from which the checks and the steps start. */
+/** Combines the decisions from which the checks and the steps start. */
 import { memoize } from '../../base/lib/index.ts';
 import { groupBy } from '../../views/index.ts';
 import { indexBy } from '../input/lookups.ts';
