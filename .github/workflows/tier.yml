@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [cluster, interop, containers, calls, deploy]
+        part: [cluster, interop, containers, calls, deploy, comparisons]
     # The tests take their peers from Debian, start Docker daemons and create network namespaces.
     container:
       image: node:24-bookworm

@@ -105,6 +105,12 @@ const prefixesOfPart = {
     'simulation/deployment/',
     'unit/deploy',
   ],
+  comparisons: [
+    'engine/deployment/earlier-releases.',
+    'engine/deployment/exact-values.',
+    'engine/deployment/same-',
+    'engine/deployment/verdicts.',
+  ],
 } as const;
 
 export type Part = keyof typeof prefixesOfPart;

@@ -85,10 +85,10 @@ test('a release is refused until every part has passed on its commit', { tags: '
   const { status, stderr } = node('.ci/release.mjs', '9.0.0');
   expect([status, stderr.match(/\.ci\/run .*/g)]).toEqual([
     1,
-    ['.ci/run release:containers', '.ci/run release:deploy'],
+    ['.ci/run release:containers', '.ci/run release:deploy', '.ci/run release:comparisons'],
   ]);
 
-  recordPassedRuns(recordFile(root)!, ['release:containers', 'release:deploy']);
+  recordPassedRuns(recordFile(root)!, ['release:containers', 'release:deploy', 'release:comparisons']);
   expect(missingRuns(recordFile(root))).toEqual([]);
   writeFileSync(join(root, 'changed'), '');
   expect(recordFile(root)).toBeUndefined();
