@@ -76,7 +76,7 @@ type Round = (typeof rounds)[number];
 /** Returns a planner that passes each round of a deployment to a function. */
 export function interceptRounds(
   planner: Planner,
-  plan: (round: Round, ...input: Parameters<Planner[Round]>) => ReturnType<Planner[Round]>,
+  plan: (round: Round, ...input: Parameters<Planner['planDeployment']>) => ReturnType<Planner['planDeployment']>,
 ): Planner {
   return { ...planner, ...Object.fromEntries(rounds.map((round) => [round, plan.bind(undefined, round)])) };
 }
