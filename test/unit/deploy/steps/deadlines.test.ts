@@ -1,6 +1,10 @@
 // Runs the wait for a new container on a simulated clock, which advances by ten seconds for each inspection.
+// A long wait without verdicts starts many processes, so those cases belong to a later tier.
 import { expect, test } from 'vitest';
-import { runFunctions } from '../script-functions.ts';
+import { useFakeHost } from './fake-host.ts';
+
+const run = useFakeHost();
+const linesOf = (script: string) => run(`timeout_s=120; exec 2>&1; ${script}`).then(({ output }) => output.split('\n'));
 
 const slowStart = '0 restarts, $( ((SECONDS < 170)) && echo starting || echo healthy)';
 const crashLoop = '$((SECONDS / 10)) restarts, starting';
@@ -12,8 +16,8 @@ test.each([
   [crashLoop, 'step_fail_early 8', 'failed at 80'],
   ['0 restarts, unhealthy', '', 'failed at 120'],
   ['0 restarts, unhealthy', 'step_fail_early 8', 'failed at 0'],
-])('without verdicts, a container with "%s" after "%s" has %s', (state, setting, result) => {
-  const output = runFunctions(`unset SECONDS; SECONDS=0; ${setting}
+])('without verdicts, a container with "%s" after "%s" has %s', { tags: 'ci' }, async (state, setting, result) => {
+  const output = await linesOf(`${setting}
     sleep() { SECONDS=$((SECONDS + 10)); }
     on() { echo "/web is running, ${state}"; }
     agent() { echo Passing; }
@@ -21,8 +25,11 @@ test.each([
   expect(output.at(-1)).toBe(result);
 });
 
-test("a long wait prints its reason once, and a failure prints the healthcheck's output and the log", () => {
-  const output = runFunctions(`unset SECONDS; SECONDS=0 host=a
+test(
+  "a long wait prints its reason once, and a failure prints the healthcheck's output and the log",
+  { tags: 'ci' },
+  async () => {
+    const output = await linesOf(`host=a
     sleep() { SECONDS=$((SECONDS + 10)); }
     on() {
       case $* in
@@ -33,15 +40,16 @@ test("a long wait prints its reason once, and a failure prints the healthcheck's
       esac
     }
     project=shop step_await registered 0`);
-  expect(output).toEqual([
-    'a: still waiting: web is running, 0 restarts, unhealthy',
-    'Timed out after 120s (PORTOLAN_TIMEOUT): web is running, 0 restarts, unhealthy',
-    'The healthcheck of web printed: curl: not found',
-    'listening',
-  ]);
-});
+    expect(output).toEqual([
+      '==> a: still waiting: web is running, 0 restarts, unhealthy',
+      'Timed out after 120s (PORTOLAN_TIMEOUT): web is running, 0 restarts, unhealthy',
+      'The healthcheck of web printed: curl: not found',
+      'listening',
+    ]);
+  },
+);
 
-const withVerdicts = `unset SECONDS; SECONDS=0 host=a report=$'### services a\\n[{"verdict":{}}]\\n### services b\\n[]'
+const withVerdicts = `host=a report=$'### services a\\n[{"verdict":{}}]\\n### services b\\n[]'
   sleep() { SECONDS=$((SECONDS + 10)); }`;
 const until = (seconds: number, word: string): string =>
   `if ((SECONDS < ${seconds})); then echo ${word} web; else echo ready; fi`;
@@ -58,16 +66,16 @@ test.each([
   ['((SECONDS > 50)) && echo ready', '', 'passed at 60'],
   ['echo a warning >&2; echo ready', '', 'passed at 0'],
   ['false', 'on() { false; }', 'failed at 0'],
-])('the wait for an agent that runs "%s" after "%s" has %s', (response, setting, result) => {
-  const output = runFunctions(`${withVerdicts}
+])('the wait for an agent that runs "%s" after "%s" has %s', async (response, setting, result) => {
+  const output = await linesOf(`${withVerdicts}
     on() { :; }; ${setting}
     agent() { ${response}; }
     if await_condition registered 0 web; then echo passed at $SECONDS; else echo failed at $SECONDS; fi`);
   expect(output.at(-1)).toBe(result);
 });
 
-test('a wait takes one round trip with verdicts, and two on a host without them', () => {
-  const output = runFunctions(`${withVerdicts}
+test('a wait takes one round trip with verdicts, and two on a host without them', async () => {
+  const output = await linesOf(`${withVerdicts}
     exec 8>&1
     on() { echo "$1 $2" >&8; echo '/web is running, 0 restarts'; }
     agent() { echo "$1 \${*:3}" >&8; [ "$3" = wait ] && echo Passing || echo ready; }
@@ -80,10 +88,14 @@ test('a wait takes one round trip with verdicts, and two on a host without them'
   ]);
 });
 
-test.each(['false', 'echo unknown'])('a long migration completes although its agent runs "%s"', (response) => {
-  const output = runFunctions(`${withVerdicts}
+test.each(['false', 'echo unknown'])(
+  'a long migration completes although its agent runs "%s"',
+  { tags: 'ci' },
+  async (response) => {
+    const output = await linesOf(`${withVerdicts}
     on() { echo "/job is $( ((SECONDS < 400)) && echo running || echo exited with code 0), 0 restarts"; }
     agent() { if ((SECONDS < 200)); then echo working; else ${response}; fi; }
     await_condition completed 0 job && echo passed at $SECONDS`);
-  expect(output.at(-1)).toBe('passed at 400');
-});
+    expect(output.at(-1)).toBe('passed at 400');
+  },
+);

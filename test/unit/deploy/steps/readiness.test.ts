@@ -1,0 +1,61 @@
+// Tests the exit code of a wait for servers and jobs. deadlines.test.ts tests how long it takes.
+import { expect, test } from 'vitest';
+import { expectExit, useFakeHost } from './fake-host.ts';
+
+const run = useFakeHost();
+
+const container = 'host=a service=db; add_container 1 db-1 running no';
+const evidence = { 'a logs *': 'echo the log', 'a inspect *.Log*': 'true' };
+const withVerdicts = `${container}; gives_verdicts() { true; }`;
+
+test('a wait fails if Compose has created no container', async () => {
+  expectExit(await run(`${container}; step_keep a db-1; step_await running 0`), 1, 'db has no new container');
+});
+
+test.each(['failed db-1', 'unknown'])(
+  'a job that has failed with the verdict "%s" gives exit code 1',
+  async (verdict) => {
+    const result = await run(`${withVerdicts}; step_await completed 0`, {
+      ...evidence,
+      'a agent *': `echo ${verdict}`,
+      'a inspect *': 'echo /db-1 is exited with code 2, 0 restarts',
+    });
+    expectExit(result, 1, 'the log');
+  },
+);
+
+test('a server is not ready while its agent gives no verdict', async () => {
+  expectExit(
+    await run(`${withVerdicts}; step_await registered 0`, { ...evidence, 'a agent *': 'false' }),
+    1,
+    'Timed out',
+  );
+});
+
+test('a wait does not inherit the tolerance or the restart limit of the previous service', async () => {
+  const script = `${withVerdicts}; step_tolerate faults; step_fail_early 8; step_begin a shop db creating; step_await registered 5`;
+  expect((await run(script, { 'a agent *': 'echo ready' })).calls.at(-1)).toBe(
+    'a agent deployment-verdict -await=registered -stable=5s -timeout=2s db-1',
+  );
+});
+
+test.each([
+  ['completed 0', 'exited with code 0, 0', 'Passing', 0],
+  ['completed 0', 'running, 1', 'Passing', 1],
+  ['running-or-completed 0', 'exited with code 0, 0', 'Passing', 0],
+  ['running 0', 'exited with code 0, 0', 'Passing', 1],
+  ['running 2', 'running, 0', 'db-1 is not in service', 0],
+  ['running 2', 'running, $SECONDS', 'Passing', 1],
+  ['running 0', 'running, 0', 'db-1 is critical', 1],
+  ['registered 0', 'running, 0', 'db-1 is not in service', 1],
+])('without verdicts, "%s" for "%s restarts" and "%s" gives exit code %i', async (condition, state, health, status) => {
+  const result = await run(`host=a timeout_s=1; await_without_verdict ${condition} db-1`, {
+    'a inspect *': `echo /db-1 is ${state} restarts`,
+    'a agent wait *': `echo ${health}`,
+  });
+  expect(result.status).toBe(status);
+});
+
+test('without verdicts, a wait fails if Docker does not respond', async () => {
+  expect((await run('host=a; await_without_verdict running 0 db-1', { 'a inspect *': 'false' })).status).toBe(1);
+});
