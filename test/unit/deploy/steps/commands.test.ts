@@ -134,3 +134,17 @@ describe('Compose', () => {
     expectExit(await run(script, { 'workstation compose config': 'echo edited' }), 1, 'have changed since the plan');
   });
 });
+
+test.each([
+  ['deploy', ''],
+  ['deploy --remove-orphans --confirm-volumes=db --strict', '-confirm-volumes=db -strict -remove-orphans'],
+  ['rollout compose.yaml db a', '-service=db -host=a'],
+  ['remove -p shop', '-remove'],
+])('"%s" gives the planner the options "%s"', async (command, output) => {
+  const script = `create_scratch_directory() { :; }
+    select_file() { :; }
+    resolve_input() { :; }
+    deploy_project() { echo "\${plan_options[*]-}"; }
+    cmd_${command}`;
+  expect(await run(script)).toMatchObject({ status: 0, output });
+});

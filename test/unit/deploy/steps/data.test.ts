@@ -78,6 +78,17 @@ describe.runIf(process.platform === 'linux')("the host's scripts", () => {
     expect(result).toMatchObject({ status: 0, output });
   });
 
+  test('the list of data distinguishes filled, empty, linked and missing paths', async () => {
+    const script = `mkdir -p portolan-data/shop/{db,cache,parent}; chmod 1711 portolan-data/shop/parent
+      echo row >portolan-data/shop/db/rows; ln -s elsewhere portolan-data/shop/moved
+      read_data() { sh -ec "$3" sh "\${@:4}"; }
+      step_list_data a image portolan-data/shop/{db,cache,parent,moved,missing}`;
+    const { output } = await run(script);
+    expect(new Set(output.replaceAll('portolan-data/shop/', '').split('\n'))).toEqual(
+      new Set(['### data a', 'present db', 'present moved', 'filled db', 'empty cache', 'link moved\telsewhere']),
+    );
+  });
+
   test.each(['create archive', 'in_host receive-file.sh shop 0a'])(
     '"%s" rejects an unconfirmed archive',
     async (receive) => {

@@ -71,3 +71,11 @@ test('a copy transfers one tag from the source host', async () => {
   expectExit(result, 0, 'layers');
   expect(result.calls.at(-1)).toBe('a tag web:latest web:latest');
 });
+
+test('a missing image keeps its position in the report', async () => {
+  const result = await run('step_find_images a initial web db', {
+    'a image inspect * web*': 'false',
+    'a image inspect * db': 'echo found',
+  });
+  expect(result.output).toBe('### initial-images a web db\nnull\nfound');
+});

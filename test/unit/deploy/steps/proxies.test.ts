@@ -49,3 +49,17 @@ test('a failed restart fails the deployment', async () => {
 test('the deployment fails if the proxies cannot be listed', async () => {
   expectExit(await reload([], { 'a ps --filter=network=front *': 'false' }), 1, 'the deployment stopped at a');
 });
+
+test('each host has its own proxies', async () => {
+  const steps = ['a', 'b'].flatMap((host) => [
+    `begin ${host} shop web replacing`,
+    'set_networks image front',
+    'reload_proxies',
+  ]);
+  const result = await run(protectedSteps(...steps), {
+    'b ps *': 'echo edge-1 shop edge',
+    'b top *': 'echo 1 nginx',
+    'b run *': 'true',
+  });
+  expectExit(result, 0, 'b: reloading edge-1');
+});

@@ -59,3 +59,18 @@ test.each([
 test('without verdicts, a wait fails if Docker does not respond', async () => {
   expect((await run('host=a; await_without_verdict running 0 db-1', { 'a inspect *': 'false' })).status).toBe(1);
 });
+
+test.each([
+  ['0 restarts, healthy', 0, 0],
+  ['0 restarts, starting', 1, 1],
+  ['0 restarts, unhealthy', 1, 0],
+  ['8 restarts', 1, 0],
+])('without verdicts, a container with "%s" gives exit code %i after %i seconds', async (state, status, seconds) => {
+  const script = `host=a timeout_s=1 PORTOLAN_TIMEOUT=1; trap 'echo "ended at $SECONDS."' EXIT
+    step_fail_early 8; await_without_verdict running 0 db-1`;
+  const result = await run(script, {
+    'a inspect *': `echo /db-1 is running, ${state}`,
+    'a agent wait *': 'echo Passing',
+  });
+  expectExit(result, status, `ended at ${seconds}.`);
+});

@@ -55,3 +55,42 @@ test('the services are requested again after an incomplete list, and reported al
   const response = `if [ -e asked ]; then echo '[{}]'; false; else : >asked; echo '[{'; fi`;
   expect((await run('step_list_services a', { 'a exec *': response })).output).toBe('### services a\n[{}]');
 });
+
+test('every host is either examined or reported as absent', async () => {
+  const script = `reachable=() skipped_hosts=c
+    hosts() { printf '%s\\n' a b c d; }
+    is_server() { true; }
+    log_in_to_all() { :; }
+    is_logged_in() { true; }
+    find_hosts; echo "\${absent_sections}examined: \${reachable[*]}, with a leader: \${agents[*]}"`;
+  const result = await run(script, {
+    'ssh * a exec *': 'echo Docker version 28',
+    'ssh * b exec *': 'echo Docker version 28; false',
+    'ssh * d exec *': 'return 255',
+  });
+  expect(result.output).toBe('### skipped c\n### unreachable d\nexamined: a b, with a leader: a');
+});
+
+test('the members that the list of hosts lacks are reported, unless they have left', async () => {
+  const members = [
+    'Node',
+    'a 192.0.2.1:8301 alive client',
+    'c 192.0.2.3:8301 alive client',
+    'd 192.0.2.4:8301 failed client',
+    'e 192.0.2.5:8301 left client',
+  ];
+  const result = await run('reachable=(a) agents=(a); report_members', {
+    'a agent members': `echo '${members.join('\n')}'`,
+    'a exec *': 'echo a',
+    'a agent ps *': 'false',
+  });
+  expect(result.output).toBe('### unlisted c alive 192.0.2.3\n### unlisted d failed 192.0.2.4');
+});
+
+test('a verification gets the new containers, and the earlier copies, paths and data', async () => {
+  const script = `reachable=(a) report=$(printf '### %s\\n' 'containers old' copies path data)
+    report_host() { section 'containers new'; }
+    complete_report() { echo "$report"; }
+    examine_again`;
+  expect((await run(script)).output).toBe('### containers new\n### copies\n### path\n### data');
+});

@@ -74,6 +74,12 @@ describe('a container with data', () => {
     expect(result.containers['old']).toBe('db-1-previous exited always');
   });
 
+  test.each(['a rm db-1', 'a rename db-1-previous *'])('its rollback stops if "%s" fails', async (call) => {
+    const result = await replace([...swap(), 'fail'], { [call]: 'false' });
+    expectExit(result, 1, 'could not be started');
+    expect(result.calls.at(-1)).toContain(call.replace('*', 'db-1'));
+  });
+
   test('a failure after the commit leaves the successor', async () => {
     const result = await replace([...swap(), 'commit', 'remove a db-1-previous', 'advise Repeat.', 'fail']);
     expectExit(result, 1, 'Repeat.');
@@ -129,6 +135,36 @@ describe('a rollback', () => {
     expectExit(result, 1, text);
   });
 
+  test('a later check of the old container does not hide a failed one', async () => {
+    const checks = ['on_return await_previous a running db-1', 'on_return connect a db image error api:80'];
+    const result = await replace(
+      [...keep, ...checks, 'fail'],
+      { 'a run *': 'echo connected' },
+      'await_condition() { false; }',
+    );
+    expectExit(result, 1, 'but they do not work');
+  });
+
+  test('it does not repeat the checks of an earlier service', async () => {
+    expectExit(
+      await replace([...keep, 'on_return fail', 'commit', ...keep, 'fail']),
+      1,
+      'keeps its previous containers',
+    );
+  });
+
+  test('it does not undo the drain of an earlier service', async () => {
+    const result = await replace([begin, 'drain a 1 db-1', 'begin a shop web creating', 'fail']);
+    expect([result.status, callsWith(result, '-undo')]).toEqual([1, []]);
+  });
+
+  test('a failed move removes the new container, and starts the one with the same name on the old host', async () => {
+    const result = await replace([begin, 'keep b db-1', 'fail'], { 'b start db-1': 'true' });
+    expectExit(result, 1, 'b keeps its previous containers');
+    expect(result.calls).toContain('b start db-1');
+    expect(result.containers).toEqual({});
+  });
+
   test('it reloads the proxies after the old container has started', async () => {
     const { calls } = await replace(started, {}, 'step_reload_proxies() { record reload; }');
     expect(calls.slice(calls.indexOf('a start db-1'))).toContain('reload');
@@ -140,6 +176,12 @@ describe('a trial', () => {
     const result = await replace([...trial, 'fail']);
     expect(callsWith(result, 'compose')[0]).toMatch(/--no-deps .* SERVICE_REGISTER=true --volume=data:\/data db$/);
     expect(result.containers).toEqual(unchanged);
+  });
+
+  test('the wait after its commit is for the container of the service', async () => {
+    const steps = [...trial, 'await running 0', 'remove a db-trial', 'commit', 'await running 0'];
+    const result = await replace(steps, {}, 'await_condition() { record await "$3"; }');
+    expect(callsWith(result, 'await')).toEqual(['await db-trial', 'await db-1']);
   });
 
   test('the old container starts if the trial was never created', async () => {
