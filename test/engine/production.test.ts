@@ -1,4 +1,4 @@
-// Follows the cluster tutorial on three hosts with deploy/cluster.sh over SSH, and applies the events of production to
+// Follows the cluster tutorial on three hosts with the installed command, and applies the events of production to
 // the cluster while a container on each host calls a service by name.
 // @schedule alone, because a host that gets no CPU time would make calls fail.
 import { spawn } from 'node:child_process';
@@ -33,7 +33,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     calls.filter((call) => call.lookupError ?? call.connectionError);
   const type = (commands: string): Promise<string> => deployment.workstation.type(commands);
   const fromManual = (page: string, heading: string, block = 0): Promise<string> =>
-    type(deployment.workstation.commandsOf(page, heading, block));
+    type(deployment.workstation.printedCommandsOf(page, heading, block));
   const onEachHost = (...args: string[]): Promise<string[]> =>
     Promise.all(deployment.hosts.map((host) => host.docker(...args)));
   /** Lists the application's containers on each host, with the time of their last start. */
@@ -42,6 +42,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     return Promise.all(deployment.hosts.map((host) => host.sh(list)));
   };
   const shop = 'compose/shop/compose.yaml';
+  const installed = '"$(npm root -g)/portolan"';
+  /** A CI job without Node.js uses this script on the same cluster. */
+  const script = `${installed}/deploy/cluster.sh`;
   /** Copies the application to ~/copy, and edits one of its files. */
   const edited = (expression: string, file = 'compose.yaml'): string =>
     `rm -rf ~/copy; cp -r compose/shop ~/copy; sed -i '${expression}' ~/copy/${file}`;
@@ -85,7 +88,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect((await onEachHost('ps', '--format={{.Ports}}')).join().match(/\d+->\d+/g)).toSatisfy((ports: string[]) =>
       ports.every((each) => each === '8080->80'),
     );
-    expect(await type('deploy/cluster.sh logs -p shop --tail=20 db')).toContain('ready to accept connections');
+    expect(await type('portolan app logs -p shop --tail=20 db')).toContain('ready to accept connections');
   });
 
   test(
@@ -95,10 +98,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       const { spare, hosts, workstation } = deployment;
       const before = await containers();
       await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
-      const skip = workstation.commandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
-      expect(await type(`${skip} 2>&1`)).toMatch(
-        /worker connects to db:5432\n[^]*No container was changed\. A pull has failed/,
-      );
+      const skip = workstation.printedCommandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
+      expect(await type(`${skip} 2>&1`)).toMatch(/worker connects to db:5432\n[^]*Everything is up to date\./);
       await type('mv ~/hosts ~/cluster/hosts');
 
       const labels = ['project=shop', 'service=former', 'oneoff=False', 'config-hash=0'];
@@ -127,7 +128,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     // A rule without a target only counts packets.
     const rule = 'INPUT -p tcp --dport 22 --syn';
     for (const host of deployment.hosts) await host.sh(`iptables -I ${rule}`);
-    await type(`deploy/cluster.sh ${command}`);
+    await type(`${script} ${command}`);
     const counters = deployment.hosts.map((host) =>
       host.sh(`iptables -nvxL INPUT | grep 'dpt:22 '; iptables -D ${rule}`),
     );
@@ -137,7 +138,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('setting up again restarts nothing, and one of three servers cannot be retired', inRelease, async () => {
     const before = await onEachHost('ps', '--quiet');
     await deployment.workstation.follow(2);
-    await expect(type('deploy/cluster.sh retire 10.0.0.11')).rejects.toThrow('Add its replacement first');
+    await expect(type('portolan host retire 10.0.0.11')).rejects.toThrow('Add its replacement first');
     expect(await onEachHost('ps', '--quiet')).toEqual(before);
   });
 
@@ -152,7 +153,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const calls = await deployment.callsDuring(async () => {
       await deployment.rollOut();
       const working = await containers();
-      await expect(type(`WEB_VERSION=broken PORTOLAN_TIMEOUT=1 deploy/cluster.sh rollout ${shop} web`)).rejects.toThrow(
+      await expect(type(`WEB_VERSION=broken PORTOLAN_TIMEOUT=1 portolan app rollout ${shop} web`)).rejects.toThrow(
         'the rollout stopped at 10.0.0.12',
       );
       expect(await containers()).toEqual(working);
@@ -169,13 +170,13 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     inRelease,
     async () => {
       const before = await containers('shop-web');
-      const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; deploy/cluster.sh deploy ~/copy/compose.yaml`;
+      const deploy = `${edited('s/CREATE TABLE/NONSENSE/')}; portolan deploy ~/copy/compose.yaml`;
       await expect(type(deploy)).rejects.toThrow(/syntax error[^]*the deployment stopped at 10.0.0.11/);
       expect(await containers('shop-web')).toEqual(before);
 
       const [host] = deployment.hosts;
       const isReported = async (): Promise<boolean> =>
-        /shop-migrate-1 .* crashed/.test(await type('deploy/cluster.sh cli doctor -cluster || true'));
+        /shop-migrate-1 .* crashed/.test(await type('portolan host cli doctor -cluster || true'));
       await deployment.until('the finding of the failed migration', isReported);
       await host.docker('rm', 'shop-migrate-1');
       await deployment.until('the end of that finding', async () => !(await isReported()));
@@ -185,13 +186,14 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   test('a missing external network stops the deployment before its first change', inRelease, async () => {
     const before = await containers();
     const network = 'networks: { default: { name: edge, external: true } }';
-    const deploy = `echo '${network}' >~/external.yaml; deploy/cluster.sh deploy -f ${shop} -f ~/external.yaml`;
+    const deploy = `echo '${network}' >~/external.yaml; portolan deploy -f ${shop} -f ~/external.yaml`;
     await expect(type(deploy)).rejects.toThrow(/10\.0\.0\.1\d: network edge declared as external.* Create it there/);
     expect(await containers()).toEqual(before);
   });
 
   test('a broken file of the proxy ends with the previous proxy and file on its fixed port', async () => {
-    const rollout = `${edited('s/listen 80/nonsense/', 'proxy.conf')}; deploy/cluster.sh rollout ~/copy/compose.yaml proxy`;
+    // Without strict mode, the script waits for a crashing container until the timeout.
+    const rollout = `${edited('s/listen 80/nonsense/', 'proxy.conf')}; PORTOLAN_TIMEOUT=30 ${script} rollout ~/copy/compose.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);
     await deployment.portolan(deployment.hosts[0], 'viewer', 'wait', 'shop-proxy');
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');
@@ -206,7 +208,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       docker -H ssh://${host.address} compose -f ${shop} -f ~/label.yaml run --rm migrate`);
       await deployment.untilDoctorSays(host, /shop-db on host-a and host-c have\s+separate\s/, 0);
       expect(await deployment.portolan(other, 'viewer', 'doctor', '-cluster')).toContain('SERVICE_SEPARATE_VOLUMES');
-      await expect(type(`deploy/cluster.sh deploy ${shop}`)).rejects.toThrow(
+      await expect(type(`portolan deploy ${shop}`)).rejects.toThrow(
         /db has two copies[^]*The one on 10\.0\.0\.11 was probably started/,
       );
       await host.docker('rm', '--force', 'shop-db-1');
@@ -217,7 +219,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const previous = deployment.token('deploy');
     await fromManual('guides/workstation.md', 'Rotate a token');
     const readSelf = (token: string): Promise<string> =>
-      type(`CONSUL_HTTP_TOKEN=${token} deploy/cluster.sh cli acl token read -self`);
+      type(`CONSUL_HTTP_TOKEN=${token} portolan host cli acl token read -self`);
     expect(await readSelf(deployment.token('deploy'))).toContain('deploy.token');
     await expect(readSelf(previous)).rejects.toThrow('ACL not found');
   });
@@ -229,13 +231,12 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       const { spare, hosts, workstation } = deployment;
       const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
       await deployment.boot([spare]);
-      await deployment.importImages([spare]);
       const callsWhileJoining = await deployment.callsDuring(async () => {
         await fromManual('guides/workstation.md', 'Add a host');
 
         const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
         await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
-        await expect(type(`deploy/cluster.sh upgrade ${spare.address}`)).rejects.toThrow(
+        await expect(type(`portolan host upgrade ${spare.address}`)).rejects.toThrow(
           /no_such_key[^]*the previous one runs again/,
         );
         await writeFile(settings, '');
@@ -254,12 +255,12 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       const calls = await deployment.callsDuring(async () => {
         const startMs = Date.now();
         await type(`${edited(`s/10.0.0.12, /${spare.address}, /`)}
-        WEB_VERSION=1.29 deploy/cluster.sh deploy ~/copy/compose.yaml`);
+        WEB_VERSION=1.29 portolan deploy ~/copy/compose.yaml`);
         expect((await containers('shop-web'))[1]).toBe('');
         const isCalled = async (): Promise<boolean> =>
           (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
         await deployment.until('a call to the new host', isCalled);
-        await type(`WEB_VERSION=1.29 deploy/cluster.sh rollout ${shop} web 10.0.0.12`);
+        await type(`WEB_VERSION=1.29 portolan app rollout ${shop} web 10.0.0.12`);
         await fromManual('guides/workstation.md', 'Retire a host');
       });
       expect(failedCalls(calls)).toEqual([]);
@@ -285,9 +286,9 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const previousAgents = await agents();
     // This upgrade also applies the setting with which the next test scrapes the agents.
     const [addListener, upgrade] = deployment.workstation
-      .commandsOf('operations/monitoring.md', 'Prometheus')
+      .printedCommandsOf('operations/monitoring.md', 'Prometheus')
       .split('\n');
-    expect(upgrade).toBe(deployment.workstation.commandsOf('tutorial-cluster.md', '7. ').trim());
+    expect(upgrade).toBe(deployment.workstation.printedCommandsOf('tutorial-cluster.md', '7. ').trim());
     await type(addListener!);
     const calls = await deployment.callsDuring(() => events.replaceAgents(deployment, deployment.hosts));
     expect(failedConnections(calls)).toEqual([]);
@@ -302,7 +303,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       join(cwd, 'prometheus.yml'),
       `global: { scrape_interval: 2s }\n${/```yaml\n([^]*?)```/.exec(page)![1]}`,
     );
-    await type('cp deploy/alerts.yaml ~/cluster/secrets/viewer.token ~/cluster');
+    await type(`cp ${installed}/deploy/alerts.yaml ~/cluster/secrets/viewer.token ~/cluster`);
     const [command, ...args] = [...onLan, programPath('Prometheus'), '--web.listen-address=127.0.0.1:9090'];
     const prometheus = spawn(command, args, { cwd, stdio: 'ignore' });
     const exited = once(prometheus, 'exit');
@@ -315,7 +316,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       prometheus.kill();
       await exited;
     }
-    expect(await type('deploy/cluster.sh cli doctor')).toMatch(/^No problems found/);
+    expect(await type('portolan host cli doctor')).toMatch(/^No problems found/);
   });
 
   test('the cluster recovers from a power cut of its leader', inRelease, async () => {

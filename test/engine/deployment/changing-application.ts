@@ -49,7 +49,7 @@ export class ChangingApplication {
   static async create(cluster: TwoHosts): Promise<ChangingApplication> {
     const archives = cluster.createDirectory(`${project}-images`);
     await buildArchives(busybox, archives);
-    const postgres = importArguments(busybox, archives, 'host-a').find((args) => args.at(-1) === 'postgres:17')!;
+    const postgres = importArguments(busybox, archives).find((args) => args.at(-1) === 'postgres:17')!;
     await cluster.hosts[0].docker('import', ...postgres);
     const application = new ChangingApplication(cluster);
     await application.changeTo('initial');

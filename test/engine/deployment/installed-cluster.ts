@@ -58,7 +58,7 @@ export class InstalledCluster {
   async prepare(): Promise<void> {
     const [{ bin }] = await Promise.all([installPackage(this.#directory), buildArchives(busybox, this.#directory)]);
     this.#bin = bin;
-    const postgres = importArguments(busybox, this.#directory, 'host-a').find((args) => args.at(-1) === 'postgres:17')!;
+    const postgres = importArguments(busybox, this.#directory).find((args) => args.at(-1) === 'postgres:17')!;
     const web = postgres.slice(0, -1).filter((argument) => !/^--change=(VOLUME|EXPOSE|CMD|STOPSIGNAL)/.test(argument));
     const boot = async (host: Machine): Promise<void> => {
       await host.boot();

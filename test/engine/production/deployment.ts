@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loggedCalls } from '../calls-by-name/checked-calls.ts';
 import { failingProblems } from './agent-problems.ts';
-import { buildArchives, importArguments, webVersions } from './images.ts';
+import { webVersions } from './images.ts';
 import type { Machine, Switch } from './machine.ts';
+import { Mirror } from './mirror.ts';
 import { SshMachine, Workstation } from './workstation.ts';
 import { pollCommand } from '../support/poll-command.ts';
 
@@ -38,6 +39,7 @@ export class Deployment {
   readonly spare: Machine;
   readonly #repository: string;
   readonly #directory = mkdtempSync(join(tmpdir(), 'portolan-production-'));
+  readonly #mirror = new Mirror(join(this.#directory, 'mirror'));
   readonly #lan: Switch;
   #rollouts = 0;
   /** The network of the callers. The tutorial's web service admits only its own. */
@@ -52,7 +54,11 @@ export class Deployment {
     const directory = join(this.#directory, 'workstation');
     this.workstation = new Workstation({ directory, lan, dockerHost, repository });
     const machine = (name: string, address: string, ...dockerdArgs: string[]): Machine =>
-      new SshMachine(lan, { name, address, directory: join(this.#directory, name), dockerdArgs }, this.workstation);
+      new SshMachine(
+        lan,
+        this.#mirror.configure({ name, address, directory: join(this.#directory, name), dockerdArgs }),
+        this.workstation,
+      );
     this.spare = machine('host-d', '10.0.0.14');
     this.hosts = [
       machine('host-a', '10.0.0.11'),
@@ -78,20 +84,12 @@ export class Deployment {
     await Promise.all(hosts.map(prepare));
   }
 
-  /** Gives hosts substitutes for the images that the tutorial pulls. */
-  async importImages(hosts: readonly Machine[]): Promise<void> {
-    const importAll = async (host: Machine): Promise<void> => {
-      for (const args of importArguments(this.#busybox, this.#directory, host.name))
-        await host.docker('import', ...args);
-    };
-    await Promise.all(hosts.map(importAll));
-  }
-
-  /** Follows the tutorial up to the first call by name, and returns the output of that call. */
+  /** Follows the tutorial from the installed package up to the first call by name, and returns the output of that call. */
   async followTutorial(): Promise<string> {
-    await Promise.all([this.boot(), buildArchives(this.#busybox, this.#directory)]);
-    await Promise.all([this.importImages(this.hosts), this.workstation.follow(2)]);
+    await Promise.all([this.boot(), this.workstation.installCommand(this.#directory)]);
+    await Promise.all([this.#mirror.fill(this.#busybox), this.workstation.follow(2)]);
     await this.workstation.follow(3);
+    await this.workstation.follow(3, 1);
     this.#network = 'shop_default';
     return this.workstation.follow(4);
   }
@@ -100,7 +98,7 @@ export class Deployment {
   async setUp(): Promise<void> {
     await this.boot();
     this.workstation.skipBuilds();
-    await this.workstation.follow(2);
+    await this.workstation.type(this.workstation.scriptCommandsOf('tutorial-cluster.md', '2. '));
     const up = ['compose', '-f', join(import.meta.dirname, 'small-shop.yaml'), 'up', '-d'];
     await Promise.all(this.hosts.map((host) => host.docker(...up, 'web', ...(host === this.hosts[2] ? ['db'] : []))));
     await this.untilPassing(this.hosts[0], 'shop', 3);
@@ -109,7 +107,9 @@ export class Deployment {
 
   /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
   async rollOut(version = webVersions[++this.#rollouts % webVersions.length]!): Promise<void> {
-    await this.workstation.type(this.workstation.commandsOf('tutorial-cluster.md', '5. ').replace('1.29', version));
+    await this.workstation.type(
+      this.workstation.printedCommandsOf('tutorial-cluster.md', '5. ').replace('1.29', version),
+    );
   }
 
   /** Starts a caller on each host. It borrows Node.js from the agent's image. */

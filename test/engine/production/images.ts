@@ -7,6 +7,9 @@ import { promisify } from 'node:util';
 /** The versions of the web service, in the order of their deployment. */
 export const webVersions = ['1.28', '1.29'];
 
+/** All hosts run the same image, so a web container asks its host for its name at this port. */
+export const hostNamePort = 5001;
+
 const postgresUser = 999;
 const dataDirectory = '/var/lib/postgresql/data';
 
@@ -50,8 +53,8 @@ export async function buildArchives(busybox: string, directory: string): Promise
 
 const postgresDirectory = (): string => `/usr/lib/postgresql/${readdirSync('/usr/lib/postgresql')[0]}`;
 
-/** Returns the arguments of `docker import` for each image of a host. */
-export function importArguments(busybox: string, directory: string, host: string): readonly (readonly string[])[] {
+/** Returns the arguments of `docker import` for each image. */
+export function importArguments(busybox: string, directory: string): readonly (readonly string[])[] {
   const image = (name: string, archive: string, ...changes: string[]): string[] => [
     ...changes.map((change) => `--change=${change}`),
     archive,
@@ -63,7 +66,7 @@ export function importArguments(busybox: string, directory: string, host: string
     return image(`nginx:${version}-alpine`, busybox, 'EXPOSE 80', `CMD ${JSON.stringify(['sh', '-c', script])}`);
   };
   const pageOf = (version: string): string =>
-    `printf '<title>Welcome to nginx!</title>\\nshop-web ${version} on ${host}\\n' >/tmp/index.html;`;
+    `printf '<title>Welcome to nginx!</title>\\nshop-web ${version} on %s\\n' $(wget -Y off -qO- 172.17.0.1:${hostNamePort}) >/tmp/index.html;`;
   const postgres = image(
     'postgres:17',
     join(directory, 'postgres.tar'),
@@ -75,7 +78,5 @@ export function importArguments(busybox: string, directory: string, host: string
     'CMD ["sh", "-e", "/start-postgres"]',
   );
   const proxy = image('nginx:stable-alpine', join(directory, 'nginx.tar'), 'EXPOSE 80', 'CMD ["/usr/sbin/nginx"]');
-  if (host === 'host-a') return [proxy, postgres];
-  const servers = [...webVersions.map((version) => web(version, pageOf(version))), web('broken', '')];
-  return host === 'host-c' ? [...servers, postgres] : servers;
+  return [proxy, postgres, ...webVersions.map((version) => web(version, pageOf(version))), web('broken', '')];
 }

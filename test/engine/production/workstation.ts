@@ -1,11 +1,12 @@
 /**
- * The reader of the manual: a terminal with Docker in a clone of the repository, which reaches the hosts over SSH.
- * Its home directory has a space in its name, and each login prints a warning.
+ * The reader of the manual: a terminal with Docker that reaches the hosts over SSH. It starts in a clone of the
+ * repository. Its home directory has a space in its name, and each login prints a warning.
  */
 import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
 import { chownSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { installPackage } from '../../helpers/installed-package.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
 import { dockerEnv, Machine, type MachineOptions, type Switch } from './machine.ts';
 import { WorkstationAccount } from './workstation-account.ts';
@@ -44,6 +45,7 @@ export class Workstation {
   readonly #env: NodeJS.ProcessEnv;
   readonly #account: WorkstationAccount;
   readonly #ownDirectories: readonly string[];
+  #workingDirectory: string;
 
   constructor({ directory, projects, lan, dockerHost, repository, hostNames = {} }: WorkstationOptions) {
     const home = `${directory} home`;
@@ -51,6 +53,7 @@ export class Workstation {
     this.key = join(home, 'key');
     this.onLan = ['nsenter', `--target=${lan.pid}`, '--net'];
     this.#repository = repository;
+    this.#workingDirectory = repository;
     this.#account = new WorkstationAccount(home, dockerHost);
     this.#ownDirectories = projects === undefined ? [home] : [home, projects];
     execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', this.key]);
@@ -82,7 +85,7 @@ export class Workstation {
 
   /** Runs commands and stops at the first error. @returns their standard output. */
   async type(commands: string, timeoutMs = 600_000): Promise<string> {
-    const options = { cwd: this.#repository, env: this.#env, timeout: timeoutMs };
+    const options = { cwd: this.#workingDirectory, env: this.#env, timeout: timeoutMs };
     const running = run(...this.#prepareShell(commands), options);
     running.child.stdin?.end();
     try {
@@ -96,10 +99,19 @@ export class Workstation {
   /** Starts commands in a new process group, for a test that sends them input or signals. */
   start(commands: string): ChildProcessWithoutNullStreams {
     return spawn(...this.#prepareShell(commands), {
-      cwd: this.#repository,
+      cwd: this.#workingDirectory,
       env: this.#env,
       detached: true,
     });
+  }
+
+  /** Installs the command `portolan` from the package, and changes from the clone to an empty directory. */
+  async installCommand(directory: string): Promise<void> {
+    const { bin } = await installPackage(directory);
+    this.#env['PATH'] = `${bin}:${this.#env['PATH']}`;
+    this.#env['npm_config_prefix'] = dirname(bin);
+    this.#workingDirectory = join(this.#env['HOME']!, 'work');
+    mkdirSync(this.#workingDirectory);
   }
 
   /** Makes deploy/cluster.sh install the image `portolan` that the engine already has, which saves a build. */
@@ -114,18 +126,15 @@ export class Workstation {
     return commandBlocks(section)[block]!.code;
   }
 
-  /**
-   * Returns a command block with deploy/cluster.sh in place of the installed command that starts it. `--strict` is left
-   * out, because the hosts have no registry to pull from.
-   */
-  commandsOf(page: string, heading: string, block = 0): string {
+  /** Returns a command block for a clone, with deploy/cluster.sh in place of the installed command. */
+  scriptCommandsOf(page: string, heading: string, block = 0): string {
     const installedCommand = /\bportolan (?:host |app |(?=deploy\b))/g;
     return this.printedCommandsOf(page, heading, block).replaceAll(installedCommand, 'deploy/cluster.sh ');
   }
 
-  /** Runs one command block of a numbered step of the cluster tutorial. */
+  /** Runs one command block of a numbered step of the cluster tutorial. It needs {@link installCommand}. */
   follow(step: number, block = 0): Promise<string> {
-    return this.type(this.commandsOf('tutorial-cluster.md', `${step}. `, block));
+    return this.type(this.printedCommandsOf('tutorial-cluster.md', `${step}. `, block));
   }
 
   #prepareShell(commands: string): [program: string, args: string[]] {
