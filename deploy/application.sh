@@ -3,7 +3,7 @@
 #
 # The script reports the resolved Compose file and the state of the hosts to `portolan deployment-plan`, which decides
 # what changes (src/deployment). That command prints one step per line, and each step is a function `step_NAME` in the
-# folder `application`. Afterwards, a new report and a new plan decide the exit code.
+# folder `application`. Afterwards, a new report and a new plan verify the result.
 
 # shellcheck source=deploy/watchdog.sh
 source "$repository/deploy/watchdog.sh"

@@ -74,8 +74,14 @@ step_set_aside() {
   kept="$kept " && kept=${kept/ $1 / $2 } && kept=${kept% }
   undo_steps="rename $host $2 $1"$'\n'$undo_steps
   [ "$3" = always ] || return 0
-  undo_steps="set_restart $host $2 always"$'\n'$undo_steps
+  undo_steps="restore_restart $host $2 $1"$'\n'$undo_steps
   step_set_restart "$host" "$2" no
+}
+
+# A failure does not end the rollback, because the service would stay down. Usage: step_restore_restart HOST CONTAINER FINAL_NAME
+step_restore_restart() {
+  step_set_restart "$1" "$2" always ||
+    say "Warning: Docker will not restart $3 on $1. Restore its policy with: docker -H ssh://$1 update --restart=always $3"
 }
 
 # Gives the new containers the names of their predecessors. Usage: step_take_names NAME...

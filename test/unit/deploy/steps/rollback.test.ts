@@ -80,6 +80,12 @@ describe('a container with data', () => {
     expect(result.calls.at(-1)).toContain(call.replace('*', 'db-1'));
   });
 
+  test('its rollback starts it even if its restart policy cannot be restored, and says so', async () => {
+    const result = await replace([...swap(), 'fail'], { 'a update --restart=always *': 'false' });
+    expectExit(result, 1, 'docker -H ssh://a update --restart=always db-1\n');
+    expect(result.containers).toEqual({ old: 'db-1 running no' });
+  });
+
   test('a failure after the commit leaves the successor', async () => {
     const result = await replace([...swap(), 'commit', 'remove a db-1-previous', 'advise Repeat.', 'fail']);
     expectExit(result, 1, 'Repeat.');
