@@ -7,7 +7,7 @@ data_dir = "/var/lib/portolan"
 retry_join = ["consul-1.example.com", "consul-2.example.com", "consul-3.example.com"]
 # retry_join = ["provider=aws tag_key=portolan tag_value=server"]
 
-# The registrator registers every published port of every container as a service.
+# The registrator registers the published ports of every container as a service.
 registrator {
   enabled = true
 }
