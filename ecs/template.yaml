@@ -4,7 +4,7 @@
 #
 # The user data consists of the settings followed by user-data.sh without its comments. After a change to the script,
 # update the copy with: npx vitest run test/unit/ecs.test.ts -u
-AWSTemplateFormatVersion: "2010-09-09"
+AWSTemplateFormatVersion: '2010-09-09'
 Description: ECS container instances that each run a Portolan agent
 
 Parameters:
@@ -48,8 +48,8 @@ Parameters:
     Description: The network mode of the agent's container with Run=user-data. Servers and Security=enabled require host.
   ResidentCheckShell:
     Type: String
-    Default: "false"
-    AllowedValues: ["true", "false"]
+    Default: 'false'
+    AllowedValues: ['true', 'false']
     Description: Whether command checks run through a shell that stays in the container, which needs less CPU time
   ServiceNames:
     Type: String
@@ -73,7 +73,7 @@ Parameters:
     Description: The CIDR range of the cluster members, usually that of the VPC. The security group allows gossip and server RPC from this range.
   ExtraSecurityGroups:
     Type: CommaDelimitedList
-    Default: ""
+    Default: ''
     Description: The IDs of additional security groups for the instances, for example to admit a load balancer
   InstanceType:
     Type: String
@@ -97,11 +97,11 @@ Conditions:
   IsSecureDaemon:
     Fn::And: [{ Condition: IsSecure }, { Condition: IsDaemon }]
   IsSingleInstance:
-    Fn::Equals: [{ Ref: Size }, "1"]
+    Fn::Equals: [{ Ref: Size }, '1']
   IsRolling:
     Fn::Equals: [{ Ref: Updates }, rolling]
   HasExtraSecurityGroups:
-    Fn::Not: [{ Fn::Equals: [{ Fn::Join: ["", { Ref: ExtraSecurityGroups }] }, ""] }]
+    Fn::Not: [{ Fn::Equals: [{ Fn::Join: ['', { Ref: ExtraSecurityGroups }] }, ''] }]
 
 Rules:
   ServersOnTheHost:
@@ -131,7 +131,7 @@ Resources:
     Type: AWS::IAM::Role
     Properties:
       AssumeRolePolicyDocument:
-        Version: "2012-10-17"
+        Version: '2012-10-17'
         Statement:
           - Effect: Allow
             Principal: { Service: ec2.amazonaws.com }
@@ -141,15 +141,15 @@ Resources:
       Policies:
         - PolicyName: find-servers-by-tag
           PolicyDocument:
-            Version: "2012-10-17"
+            Version: '2012-10-17'
             Statement:
               - Effect: Allow
                 Action: ec2:DescribeInstances
-                Resource: "*"
+                Resource: '*'
         # AmazonSSMManagedInstanceCore is not used, because it can read every parameter.
         - PolicyName: session-manager
           PolicyDocument:
-            Version: "2012-10-17"
+            Version: '2012-10-17'
             Statement:
               - Effect: Allow
                 Action:
@@ -158,10 +158,10 @@ Resources:
                   - ssmmessages:CreateDataChannel
                   - ssmmessages:OpenControlChannel
                   - ssmmessages:OpenDataChannel
-                Resource: "*"
+                Resource: '*'
         - PolicyName: signal-stack
           PolicyDocument:
-            Version: "2012-10-17"
+            Version: '2012-10-17'
             Statement:
               - Effect: Allow
                 Action: cloudformation:SignalResource
@@ -170,7 +170,7 @@ Resources:
             - InstanceReadsSecret
             - PolicyName: read-secret
               PolicyDocument:
-                Version: "2012-10-17"
+                Version: '2012-10-17'
                 Statement:
                   - Effect: Allow
                     Action: ssm:GetParameter
@@ -184,7 +184,7 @@ Resources:
             - IsClient
             - PolicyName: deny-server-secret
               PolicyDocument:
-                Version: "2012-10-17"
+                Version: '2012-10-17'
                 Statement:
                   - Effect: Deny
                     Action: ssm:GetParameter*
@@ -239,10 +239,10 @@ Resources:
           Fn::If:
             - HasExtraSecurityGroups
             - Fn::Split:
-                - ","
+                - ','
                 - Fn::Sub:
                     - ${Members.GroupId},${Extra}
-                    - Extra: { Fn::Join: [",", { Ref: ExtraSecurityGroups }] }
+                    - Extra: { Fn::Join: [',', { Ref: ExtraSecurityGroups }] }
             - [{ Fn::GetAtt: [Members, GroupId] }]
         # With a hop limit of 1, the metadata token does not reach containers on a bridge network.
         MetadataOptions:
@@ -259,20 +259,20 @@ Resources:
           Fn::Base64:
             Fn::Join:
               - "\n"
-              - - "#!/bin/bash"
+              - - '#!/bin/bash'
                 - Fn::Sub: export ECS_CLUSTER='${Cluster}' PORTOLAN_STACK='${AWS::StackName}' PORTOLAN_RUN='${Run}'
                 - Fn::Sub: export PORTOLAN_NETWORK='${Network}' PORTOLAN_NAME_FROM='${ServiceNames}'
                 - Fn::Sub: export PORTOLAN_RESIDENT_CHECK_SHELL='${ResidentCheckShell}'
                 - Fn::Sub: export PORTOLAN_JOIN='provider=aws tag_key=${TagKey} tag_value=server'
                 # ECS deploys a new image to a daemon service, so the instances need not be replaced.
-                - Fn::If: [IsDaemon, "", { Fn::Sub: "export PORTOLAN_IMAGE='${Image}'" }]
-                - Fn::If: [IsServer, { Fn::Sub: "export PORTOLAN_ARGS='-server -bootstrap-expect=${Size}'" }, ""]
+                - Fn::If: [IsDaemon, '', { Fn::Sub: "export PORTOLAN_IMAGE='${Image}'" }]
+                - Fn::If: [IsServer, { Fn::Sub: "export PORTOLAN_ARGS='-server -bootstrap-expect=${Size}'" }, '']
                 - Fn::If:
                     - IsSecure
                     - Fn::Sub:
                         - export PORTOLAN_SECRET_PARAMETER='${SecretPath}/${Name}.secret'
                         - Name: { Fn::If: [IsServer, server, host] }
-                    - ""
+                    - ''
                 # The rest is a copy of user-data.sh.
                 - |
 
@@ -490,7 +490,7 @@ Resources:
                       --group-add "$(stat -c %g "$DOCKER_SOCKET")"
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
                       -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
-                      -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}"
+                      -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}" -e "PORTOLAN_ECS_ZONE=$zone"
                     )
                     [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
                     agent=(-registrator -node "$name" -advertise "$address")
@@ -507,8 +507,8 @@ Resources:
                       agent+=(-client "127.0.0.1 $gateway")
                     else
                       run+=(
-                        -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-                        -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
+                        -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
+                        -p={8301:8301,127.0.0.1:8600:8600,"$gateway:53:8600"}{,/udp}
                       )
                       agent+=(-client 0.0.0.0)
                     fi
@@ -529,7 +529,7 @@ Resources:
                       printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}"
                       cat /etc/portolan/00-instance.hcl ${PORTOLAN_SECRET_PARAMETER:+"$secret_dir/cluster.secret"}
                     } | sha256sum | cut -d ' ' -f 1)
-                    if current=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
+                    if current=$(docker container inspect -f '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
                       if [ "$current" = "$settings" ]; then
                         log 'the settings are unchanged; keeping the existing container'
                         docker start "$container" >/dev/null
@@ -557,7 +557,7 @@ Resources:
                       [[ $(local_api 8500 status/leader) == *:* ]]
                     fi
                   }
-                  is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+                  is_crashing() { [ "$(docker container inspect -f '{{.RestartCount}}' "$container")" -gt 2 ]; }
                   is_ready_or_crashing() { is_ready || is_crashing; }
                   is_registered() { local_api 51678 metadata | grep '"ContainerInstanceArn":"arn:'; }
 
@@ -583,12 +583,13 @@ Resources:
                       die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
                     address=$(instance_metadata local-ipv4)
                     region=$(instance_metadata placement/region)
+                    zone=$(instance_metadata placement/availability-zone)
                     name=$(instance_metadata instance-id)
                     [ -z "$PORTOLAN_STACK" ] || trap '[ $? = 0 ] || signal_stack FAILURE' EXIT
                     validate_settings
                     validate_update
 
-                    gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
+                    gateway=$(docker network inspect bridge -f '{{(index .IPAM.Config 0).Gateway}}')
                     [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
                     by_name=false
@@ -655,7 +656,7 @@ Resources:
       MinSize: { Ref: Size }
       DesiredCapacity: { Ref: Size }
       # A rolling update needs room for one more instance, and templates have no arithmetic. No policy scales the group.
-      MaxSize: "1000"
+      MaxSize: '1000'
       LaunchTemplate:
         LaunchTemplateId: { Ref: LaunchTemplate }
         Version: { Fn::GetAtt: [LaunchTemplate, LatestVersionNumber] }
@@ -666,7 +667,7 @@ Resources:
     Condition: IsClient
     Properties:
       # A generated name would start with the stack's name, and ECS rejects the prefixes aws, ecs and fargate.
-      Name: { Fn::Sub: "portolan-${AWS::StackName}" }
+      Name: { Fn::Sub: 'portolan-${AWS::StackName}' }
       AutoScalingGroupProvider:
         AutoScalingGroupArn: { Ref: Instances }
         ManagedDraining: ENABLED
@@ -687,7 +688,7 @@ Resources:
     Condition: IsDaemon
     Properties:
       AssumeRolePolicyDocument:
-        Version: "2012-10-17"
+        Version: '2012-10-17'
         Statement:
           - Effect: Allow
             Principal: { Service: ecs-tasks.amazonaws.com }
@@ -695,11 +696,11 @@ Resources:
       Policies:
         - PolicyName: find-servers-by-tag
           PolicyDocument:
-            Version: "2012-10-17"
+            Version: '2012-10-17'
             Statement:
               - Effect: Allow
                 Action: ec2:DescribeInstances
-                Resource: "*"
+                Resource: '*'
 
   # ECS uses this role to pull the daemon task's image and to pass the secret to it.
   ExecutionRole:
@@ -707,7 +708,7 @@ Resources:
     Condition: IsSecureDaemon
     Properties:
       AssumeRolePolicyDocument:
-        Version: "2012-10-17"
+        Version: '2012-10-17'
         Statement:
           - Effect: Allow
             Principal: { Service: ecs-tasks.amazonaws.com }
@@ -717,7 +718,7 @@ Resources:
       Policies:
         - PolicyName: read-secret
           PolicyDocument:
-            Version: "2012-10-17"
+            Version: '2012-10-17'
             Statement:
               - Effect: Allow
                 Action: ssm:GetParameters
@@ -738,7 +739,7 @@ Resources:
         - Name: portolan
           Image: { Ref: Image }
           Essential: true
-          User: "0:0"
+          User: '0:0'
           ReadonlyRootFilesystem: true
           # DockerSecurityOptions is omitted because it requires an ECS agent with ECS_SELINUX_CAPABLE or
           # ECS_APPARMOR_CAPABLE, and the container already has no capabilities.
@@ -748,7 +749,7 @@ Resources:
           Memory: 384
           Ulimits: [{ Name: nofile, SoftLimit: 65536, HardLimit: 65536 }]
           StopTimeout: 30
-          LogConfiguration: { LogDriver: json-file, Options: { max-size: 20m, max-file: "5" } }
+          LogConfiguration: { LogDriver: json-file, Options: { max-size: 20m, max-file: '5' } }
           Command:
             - agent
             - -registrator
@@ -763,12 +764,12 @@ Resources:
             Retries: 5
             StartPeriod: 60
           Environment:
-            - { Name: DOCKER_HOST, Value: "unix:///host/run/docker.sock" }
+            - { Name: DOCKER_HOST, Value: 'unix:///host/run/docker.sock' }
             - { Name: PORTOLAN_RESIDENT_CHECK_SHELL, Value: { Ref: ResidentCheckShell } }
           Secrets:
             Fn::If:
               - IsSecure
-              - [{ Name: PORTOLAN_CLUSTER_SECRET, ValueFrom: { Fn::Sub: "${SecretPath}/host.secret" } }]
+              - [{ Name: PORTOLAN_CLUSTER_SECRET, ValueFrom: { Fn::Sub: '${SecretPath}/host.secret' } }]
               - Ref: AWS::NoValue
           MountPoints:
             - { SourceVolume: socket, ContainerPath: /host/run, ReadOnly: true }

@@ -228,7 +228,7 @@ define_container() {
     # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
     -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
     -v "$container:/portolan/data" -v /etc/portolan:/portolan/config:ro -e "AWS_REGION=$region"
-    -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}"
+    -e "PORTOLAN_RESIDENT_CHECK_SHELL=${PORTOLAN_RESIDENT_CHECK_SHELL:-}" -e "PORTOLAN_ECS_ZONE=$zone"
   )
   # Other drivers may reject these options.
   [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
@@ -246,8 +246,8 @@ define_container() {
     agent+=(-client "127.0.0.1 $gateway")
   else
     run+=(
-      -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-      -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
+      -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
+      -p={8301:8301,127.0.0.1:8600:8600,"$gateway:53:8600"}{,/udp}
     )
     agent+=(-client 0.0.0.0)
   fi
@@ -269,7 +269,7 @@ start_container() {
     printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}"
     cat /etc/portolan/00-instance.hcl ${PORTOLAN_SECRET_PARAMETER:+"$secret_dir/cluster.secret"}
   } | sha256sum | cut -d ' ' -f 1)
-  if current=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
+  if current=$(docker container inspect -f '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null); then
     if [ "$current" = "$settings" ]; then
       log 'the settings are unchanged; keeping the existing container'
       docker start "$container" >/dev/null
@@ -299,7 +299,7 @@ is_ready() {
     [[ $(local_api 8500 status/leader) == *:* ]]
   fi
 }
-is_crashing() { [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+is_crashing() { [ "$(docker container inspect -f '{{.RestartCount}}' "$container")" -gt 2 ]; }
 is_ready_or_crashing() { is_ready || is_crashing; }
 is_registered() { local_api 51678 metadata | grep '"ContainerInstanceArn":"arn:'; }
 
@@ -325,12 +325,13 @@ set_up() {
     die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
   address=$(instance_metadata local-ipv4)
   region=$(instance_metadata placement/region)
+  zone=$(instance_metadata placement/availability-zone)
   name=$(instance_metadata instance-id)
   [ -z "$PORTOLAN_STACK" ] || trap '[ $? = 0 ] || signal_stack FAILURE' EXIT
   validate_settings
   validate_update
 
-  gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
+  gateway=$(docker network inspect bridge -f '{{(index .IPAM.Config 0).Gateway}}')
   # Docker versions before 25 do not report the gateway until the first container has run.
   [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 

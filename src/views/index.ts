@@ -82,3 +82,5 @@ export { type DeployedService, deployedServicesOf } from './applications/deploye
 export { type OverviewRow, overviewRows, stoppedLabel } from './applications/overview-rows.ts';
 export { datacenterFindings } from './findings/datacenter-findings.ts';
 export { faultLabelOf } from './findings/deployed-findings.ts';
+export { isExitOfTask, isSidecarNode } from './findings/ecs-remedies.ts';
+export { describeRevisions, revisionOf } from './ecs-revisions.ts';

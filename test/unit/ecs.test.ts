@@ -230,8 +230,16 @@ test.each(['example', 'caller', 'fargate'])(
       readonly containerDefinitions: readonly { readonly name: string }[];
     };
     expect(containerDefinitions.filter(({ name }) => name !== 'portolan')).toMatchObject([
-      { image: expect.stringMatching(/^nginx:/), dockerLabels: { SERVICE_NAME: family, SERVICE_CHECK_HTTP: '/' } },
+      {
+        image: expect.stringMatching(/^nginx:.*alpine$/),
+        dockerLabels: { SERVICE_NAME: family },
+        healthCheck: { command: ['CMD', 'wget', '-q', '-O', '/dev/null', 'http://127.0.0.1/'] },
+      },
       { image: expect.stringMatching(/^busybox:/) },
     ]);
   },
 );
+
+test.each(['README.md', '../docs/guides/fargate.md'])('%s turns on the circuit breaker of ECS', (page) => {
+  expect(text(page)).toContain("--deployment-configuration 'deploymentCircuitBreaker={enable=true,rollback=true}'");
+});

@@ -7,7 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../base/codec/index.ts';
 import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../base/interfaces/index.ts';
-import { backoffMs, forEachSliced, pacer } from '../../base/lib/index.ts';
+import { backoffMs, forEachSliced, pacer, readServiceMeta } from '../../base/lib/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -699,6 +699,22 @@ export class AntiEntropy {
     // That error contains the leader's current memory use, so its text varies.
     const known = this.#blocked.has(key, isOutOfMemory ? undefined : reason);
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
+    const service = this.#serviceOf(key);
+    // The check of a denied alias is rejected because its service is unknown.
+    const isDenied = accessorID !== undefined || reason.startsWith('Unknown service');
+    if (isDenied && service !== undefined && readServiceMeta(service.Meta).isOptionalAlias) {
+      this.#blocked.deniedOptional(key, reason);
+      const fix = `to use it, grant service:write on "${service.Service}" to the token`;
+      this.#logger[known || accessorID === undefined ? 'debug' : 'warn'](
+        `the alias ${service.Service} is not registered`,
+        {
+          ...fields,
+          accessorID,
+          fix,
+        },
+      );
+      return;
+    }
     if (isOutOfMemory) {
       this.#blocked.outOfMemory(key, reason);
       this.#schedule();
@@ -712,11 +728,15 @@ export class AntiEntropy {
     else this.#logger.warn(text, { ...fields, ...more });
   }
 
-  #reportBlocked(key: string, rejection: CallError, accessorId: string): void {
+  #serviceOf(key: string): NodeService | undefined {
     const { services, checks } = this.#state;
     const [, kind, id = ''] = /^(service|check) (.*)$/s.exec(key) ?? [];
     const serviceId = kind === 'check' ? checks.get(id)?.check.ServiceID : id;
-    const service = services.get(serviceId ?? '')?.service.Service;
+    return services.get(serviceId ?? '')?.service;
+  }
+
+  #reportBlocked(key: string, rejection: CallError, accessorId: string): void {
+    const service = this.#serviceOf(key)?.Service;
     const permission = service === undefined ? `node:write on "${this.#node().Node}"` : `service:write on "${service}"`;
     this.#blocked.denied(key, { error: originalErrorText(rejection.message), permission, accessorId });
   }

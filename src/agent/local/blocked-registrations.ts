@@ -52,6 +52,12 @@ export class BlockedRegistrations {
     );
   }
 
+  /** Records that ACLs have blocked an item that the user has not asked for. It is retried, but is not a problem. */
+  deniedOptional(item: string, error: string): void {
+    this.resolved(item);
+    this.#blocked.set(item, { error, isCurrent: true });
+  }
+
   /** Reports that the servers have rejected an update as invalid. */
   invalid(item: string, error: string): void {
     this.#raise(item, error, '', 'Correct the definition and register it again, or deregister it.');

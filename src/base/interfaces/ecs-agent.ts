@@ -18,13 +18,14 @@ export interface EcsTaskIdentity {
   readonly id: string;
   readonly ownContainerId: string;
   readonly address: TaskAddress;
+  readonly zone?: string | undefined;
 }
 
 export interface EcsAgent {
   /** Returns the address of a container's awsvpc task, or undefined if it is not known yet. */
   taskAddress(containerId: string, signal: AbortSignal): Promise<TaskAddress | undefined>;
-  /** Returns the names of the containers with port mappings in a container's task, or undefined if they are unknown. */
-  containersWithPortMappings(containerId: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
+  /** Returns the Availability Zone of the container instance, or undefined if it is unknown. It sends no request. */
+  zone(): Promise<string | undefined>;
   /**
    * Returns the IDs of the containers whose task ECS has decided to stop.
    * @throws Error if the ECS agent gives no valid response.

@@ -45,7 +45,14 @@ export {
 export { hostNetwork, probeSourcePorts } from './containers/private-ports.ts';
 export { fieldsOf, StateFile } from './state-file.ts';
 export { trimTrailing } from './text/trim-trailing.ts';
-export { callMetaKeys, ownershipMetaKeys, parseContainerPort, readServiceMeta } from './containers/service-meta.ts';
+export { belongsToEcsTask, ecsAdvice, ecsClusterName, ecsClusterOf, ecsMetaKeys } from './containers/ecs-tasks.ts';
+export {
+  callMetaKeys,
+  optionalAliasSuffix,
+  ownershipMetaKeys,
+  parseContainerPort,
+  readServiceMeta,
+} from './containers/service-meta.ts';
 export {
   baseNameOf,
   belongsTo,

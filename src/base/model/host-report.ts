@@ -203,7 +203,26 @@ export function reportAbout<R extends HostReport>(report: R, name: string): R {
   const deployed = report.deployed?.filter(
     (each) => ids.has(each.id) || [each.name, each.service, deployedNameOf(each)].some(matches),
   );
-  return { ...report, containers, exits, changes, ...(deployed && { deployed }) };
+  const siblings = unhealthySiblings(
+    containers,
+    report.containers.filter(({ id }) => !ids.has(id)),
+  );
+  return { ...report, containers: [...containers, ...siblings], exits, changes, ...(deployed && { deployed }) };
+}
+
+/**
+ * Returns the unhealthy containers in the ECS tasks of the selected ones, such as the application behind a proxy. Their
+ * registrations are omitted, because a reader would take them for those of the selected name.
+ */
+function unhealthySiblings(
+  selected: readonly ReportedContainer[],
+  others: readonly ReportedContainer[],
+): readonly ReportedContainer[] {
+  const tasks = new Set(selected.filter(({ services }) => services.length > 0).map(({ ecs }) => ecs?.task));
+  return others
+    .filter(({ ecs }) => ecs !== undefined && tasks.has(ecs.task))
+    .filter(({ verdict }) => verdict?.fault === 'unhealthy' || verdict?.fault === 'check-failing')
+    .map((container) => ({ ...container, services: [], skipped: [], notes: [], warnings: [] }));
 }
 
 /** Returns the names by which a user may expect to call a container. */

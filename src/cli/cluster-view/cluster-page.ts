@@ -1,4 +1,5 @@
 /** Renders the output of `ps` for several hosts. The functions are pure. */
+import { belongsToEcsTask } from '../../base/lib/index.ts';
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import {
   absenceFindings,
@@ -13,6 +14,7 @@ import {
   isNodeDown,
   isRevoked,
   reportedHostView,
+  successorsIn,
 } from '../../views/index.ts';
 import {
   deployedParagraph,
@@ -116,6 +118,7 @@ function gapLines({ reportsGap, uncertainty = '' }: Cluster & Partial<NamedClust
 /** Renders each host with its problems, its failed containers and its table. */
 export function clusterPage(cluster: Cluster, options: RenderOptions): readonly Line[] {
   const width = Math.min(options.width, textWidthMax);
+  const hasSuccessor = successorsIn(cluster.reports);
   const sections = hostsOf(cluster).map((host): Line[] => {
     const { report, view, isDown } = host;
     const current = isDown ? undefined : report;
@@ -124,7 +127,7 @@ export function clusterPage(cluster: Cluster, options: RenderOptions): readonly 
     return [
       heading(host),
       ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
-      ...findingParagraphs(current === undefined ? [] : exitFindings(current, options.nowMs), width),
+      ...findingParagraphs(current === undefined ? [] : exitFindings(current, options.nowMs, hasSuccessor), width),
       ...(rows.length === 0 ? [] : [head, ...rows.map(({ line }) => line)]),
       ...(isDown ? [] : [...deployedParagraph(view, width), ...warningsOfIgnored(view, width)]),
       ...(omitted > 0 ? [[styled(`The report omits ${count(omitted, 'container')}.`, 'dim')]] : []),
@@ -154,7 +157,7 @@ export function namePage(
       ]);
       const title: Line = [styled(`On ${node.Node}`, 'strong'), styled(` (${sourceOf(host)})`, 'dim')];
       const [first = [], ...others] = details;
-      const findings = report ? withoutRow(name, report, view, nowMs) : [];
+      const findings = report ? withoutRow(name, cluster, report, view, nowMs) : [];
       const workers = host.isDown ? [] : deployedParagraph(view, width);
       return [[title, ...findingParagraphs(findings, width), ...workers, ...first], ...others];
     });
@@ -169,6 +172,7 @@ export function namePage(
 /** Explains the containers that have no row, because they have exited or are ignored. */
 function withoutRow(
   name: string,
+  { instances, reports }: Cluster,
   report: ReceivedHostReport,
   { rows, deployed }: HostView,
   nowMs: number,
@@ -176,8 +180,13 @@ function withoutRow(
   const shown = new Set(rows.map(({ container }) => container?.name));
   // A worker has its own paragraph, and needs no port.
   if (report.status === 'alive') for (const worker of deployed) shown.add(worker.name);
-  const failed = exitFindings(report, nowMs);
-  const others = absenceFindings(name, [report], failed, nowMs).filter(({ container }) => !shown.has(container));
+  const failed = exitFindings(report, nowMs, successorsIn(reports));
+  // Each deployment in ECS leaves stopped containers, which matter only if the name has no instance.
+  const isOfEarlierTask = ({ code, container = '' }: Finding): boolean =>
+    instances.length > 0 && code === 'container_stopped' && belongsToEcsTask({ name: container });
+  const others = absenceFindings(name, [report], failed, nowMs).filter(
+    (it) => !shown.has(it.container) && !isOfEarlierTask(it),
+  );
   // The command that prints this page would be no help.
   return [...failed, ...others].map(({ command, ...finding }) =>
     command?.startsWith('portolan ps') === false

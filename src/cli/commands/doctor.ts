@@ -23,12 +23,13 @@ import {
 } from '../diagnosis/index.ts';
 import { CliError, command, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../shared-flags.ts';
-import { fetchHost, formatQueryError, printable, toAnsi } from '../host-view/index.ts';
+import { fetchHost, formatQueryError, ownReport, printable, toAnsi } from '../host-view/index.ts';
 import { writeJson } from '../json-output.ts';
 import { type AgentFindings, examineAgent, fixForReadError } from '../shared/cluster/agent-problems.ts';
 import { bootstrapWarnings } from '../shared/cluster/bootstrap-warnings.ts';
 import { createContainerEngine } from '../shared/containers/container-engine.ts';
 import { listAgentServices } from '../shared/containers/container-service-lookup.ts';
+import { fetchReplacementReports } from '../shared/services/replacement-tasks.ts';
 import { findSharedNames } from '../shared/services/shared-names.ts';
 import { noMetrics } from '../shared/registrator/registrator-flags.ts';
 
@@ -208,7 +209,8 @@ async function examineServices(agent: AgentClient): Promise<ReturnType<typeof fi
     const cause = `the services of this host were not checked: ${host}`;
     return { summary: '', failures: [{ cause, remedy: 'run "portolan ps"' }] };
   }
-  const { summary, failures } = findFailingServices(host, Date.now());
+  const replacements = await fetchReplacementReports(agent, ownReport(host));
+  const { summary, failures } = findFailingServices(host, Date.now(), replacements);
   return { summary, failures: [...failures, ...findMisconfiguredContainers(host)] };
 }
 

@@ -1,6 +1,7 @@
-import { exitFindings, shellQuote } from '../../views/index.ts';
+import { exitFindings, shellQuote, successorsIn } from '../../views/index.ts';
 import { findName, listCluster } from '../cluster-view/index.ts';
 import { CliError, command } from '../command.ts';
+import { fetchReplacementReports } from '../shared/services/replacement-tasks.ts';
 import { findSharedNames } from '../shared/services/shared-names.ts';
 import { clientFlags, formatFlag, wantsJson } from '../shared-flags.ts';
 import {
@@ -99,11 +100,13 @@ export const ps = command({
       const services = lines.flatMap(({ service, meta = {} }) =>
         service ? { Service: service.name, Meta: meta } : [],
       );
-      const [cluster, sharedNames] = await Promise.all([
+      const report = ownReport(host);
+      const [cluster, sharedNames, replacements] = await Promise.all([
         target === undefined ? [] : clusterAvailability(client(), lines),
         findSharedNames(client(), services),
+        fetchReplacementReports(client(), report),
       ]);
-      const exits = exitFindings(ownReport(host), renderOptions.nowMs).filter(
+      const exits = exitFindings(report, renderOptions.nowMs, successorsIn([report, ...replacements])).filter(
         ({ container }) => (target ?? container) === container,
       );
       const findings = [...exits, ...sharedNames];

@@ -1,5 +1,12 @@
 /** Describes what `doctor NAME` has examined, as tables and for scripts. */
-import { count, describePrivatePorts, formatDuration, formatList, logsCommand } from '../../views/index.ts';
+import {
+  count,
+  describePrivatePorts,
+  formatDuration,
+  formatList,
+  isSidecarNode,
+  logsCommand,
+} from '../../views/index.ts';
 import type { Diagnosis } from './diagnosis.ts';
 import { isConnected } from './probe/call-probe.ts';
 import { describeCaller } from './steps/explanation.ts';
@@ -88,7 +95,11 @@ function describeNextSteps({ target, instances, attempts, caller }: CallTrace, s
     `The source address that the server sees is ${formatList(sources) || 'unknown'}${nat}. Its access rules must admit it.`,
     ...(mayBeInternal ? ["A server with only internal networks sees its network's gateway instead."] : []),
     'Read the logs of the server and of the caller.',
-    ...servers.map((it) => `  On ${it.instance.Node.Node}: ${logsCommand(it.target.name)}`),
+    ...servers.map(({ instance: { Node }, target: { name } }) =>
+      isSidecarNode(Node.Node)
+        ? `  In the ECS console: ${name} of ${Node.Node}`
+        : `  On ${Node.Node}: ${logsCommand(name)}`,
+    ),
     ...[...local].map((name) => `  On this host: ${logsCommand(name)}`),
   ];
 }

@@ -2,7 +2,7 @@
 import { parseRoutes } from '../../host/environment/index.ts';
 import { defaultBridges } from '../../host/host-model/index.ts';
 import type { DockerEngine, NetworkInspect } from '../../base/interfaces/index.ts';
-import { cidrContains, inNetwork, ipFamily, parseIp } from '../../base/lib/index.ts';
+import { belongsToEcsTask, cidrContains, ecsAdvice, inNetwork, ipFamily, parseIp } from '../../base/lib/index.ts';
 import { type Finding, formatList } from '../../views/index.ts';
 import { dnsPort } from './probe/call-probe.ts';
 import type { ProbeSystem } from './probe/system.ts';
@@ -60,7 +60,7 @@ export async function findDeadResolvers(
     return [
       {
         cause: `The resolver of ${users} is ${address}. ${state}, and no DNS server responds there.`,
-        remedy: remedyFor(address, bridgeAddress, bridges),
+        remedy: remedyFor(address, bridgeAddress, bridges, names),
       },
     ];
   };
@@ -81,9 +81,17 @@ function subnetOf(address: string, networks: readonly NetworkInspect[]): string 
     ?.Subnet;
 }
 
-function remedyFor(address: string, bridgeAddress: string | undefined, bridges: readonly NetworkInspect[]): string {
+function remedyFor(
+  address: string,
+  bridgeAddress: string | undefined,
+  bridges: readonly NetworkInspect[],
+  users: readonly string[],
+): string {
   if (bridgeAddress !== undefined) {
-    return `With -container-dns, the agent listens on ${bridgeAddress}, the address of the default bridge. Use that one for "dns" in Compose or daemon.json, or for "--dns", and recreate the containers.`;
+    const change = users.some((name) => belongsToEcsTask({ name }))
+      ? `"dnsServers", and ${ecsAdvice.deployRevision}`
+      : '"dns" in Compose or daemon.json, or for "--dns", and recreate the containers';
+    return `With -container-dns, the agent listens on ${bridgeAddress}, the address of the default bridge. Use that one for ${change}.`;
   }
   const defaultNetwork = bridges.filter(({ Name }) => Name === 'bridge');
   const subnet = subnetOf(address, defaultNetwork);

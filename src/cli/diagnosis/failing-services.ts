@@ -1,4 +1,5 @@
 /** Summarizes the services and containers of this host that do not work, for `doctor` without a name. */
+import type { HostReport } from '../../base/model/index.ts';
 import {
   adviceOf,
   count,
@@ -28,11 +29,12 @@ interface FailingServices {
   readonly failures: readonly Failure[];
 }
 
-export function findFailingServices(host: Host, nowMs: number): FailingServices {
+/** @param replacements The reports of the hosts on which ECS may have replaced this host's tasks. */
+export function findFailingServices(host: Host, nowMs: number, replacements: readonly HostReport[]): FailingServices {
   const rowsIn = (wanted: State): readonly HostRow[] =>
     host.view.rows.filter((row) => row.state === wanted && !isPending(row));
   const [critical, warning] = [rowsIn('critical'), rowsIn('warning')];
-  const containers = containerFailures(host, nowMs);
+  const containers = containerFailures(host, nowMs, replacements);
   for (const { container } of critical) containers.delete(container?.name ?? '');
   const unregistered = rowsIn('none').filter(({ container }) => !containers.has(container?.name ?? ''));
   const counts = [
@@ -75,15 +77,19 @@ function rowFailure({ container, service, own, skipped, health, checks }: HostRo
 }
 
 /** Returns the failures by container name. The findings add the cause, and the containers that have been removed. */
-function containerFailures(host: Host, nowMs: number): Map<string, Failure> {
+function containerFailures(host: Host, nowMs: number, replacements: readonly HostReport[]): Map<string, Failure> {
   const report = ownReport(host);
-  const hasSuccessor = successorsIn([report]);
+  const hasSuccessor = successorsIn([report, ...replacements]);
   // A replacement ends a single failure, but not a series of crashes.
   const exits = report.exits.filter((exit) => exit.crashes !== undefined || !hasSuccessor(exit));
   const failures = new Map<string, Failure>();
   for (const { name } of failingContainers(report, hasSuccessor))
     failures.set(name, { cause: `The container ${name} is failing.`, remedy: detailsRemedy(name) });
-  for (const { container, severity, cause, remedy, command = '' } of exitFindings({ ...report, exits }, nowMs))
+  for (const { container, severity, cause, remedy, command = '' } of exitFindings(
+    { ...report, exits },
+    nowMs,
+    hasSuccessor,
+  ))
     if (severity === 'critical' || failures.has(container))
       failures.set(container, { cause, remedy: `${remedy} ${command}`.trimEnd() });
   return failures;

@@ -5,10 +5,18 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Clock, type ContainerInspect, type ContainerSummary, EngineError } from '../../base/interfaces/index.ts';
-import { baseNameOf, type ContainerVerdict, runSliced } from '../../base/lib/index.ts';
+import { baseNameOf, type ContainerVerdict, ecsAdvice, runSliced } from '../../base/lib/index.ts';
 import type { RegisteredService } from './backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
-import { composeLabels, containerName, ecsLabels, isRunning, labelsOf, shortId } from './engine/container-facts.ts';
+import {
+  composeLabels,
+  containerName,
+  ecsLabels,
+  isInEcsTask,
+  isRunning,
+  labelsOf,
+  shortId,
+} from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import { mayHaveStartError, startErrorOf } from './engine/start-error.ts';
 import { isListedAsStopped, listedExitCode, type StoppedContainerCache } from './engine/stopped-container-cache.ts';
@@ -282,7 +290,7 @@ function notStarted(
   return {
     port: '',
     reason: `the container could not be started: ${startError}`,
-    hint: 'remove that cause, and start it again',
+    hint: isInEcsTask(inspect) ? ecsAdvice.seeStatus : 'remove that cause, and start it again',
     set: [],
     meant: !isService,
   };
@@ -302,7 +310,7 @@ function notRunning(
 ): Skipped {
   const skipped = notRunningInDocker(name, state, exitCode);
   if (!(ecsLabels.task in labels)) return skipped;
-  return { ...skipped, hint: 'ECS starts and stops this container; see the status of its task in ECS' };
+  return { ...skipped, hint: ecsAdvice.seeStatus };
 }
 
 function notRunningInDocker(name: string, state: string, exitCode: number | undefined): Skipped {

@@ -2,13 +2,14 @@
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
  * service name. None of these states is a problem until a user asks about the name.
  */
-import { type ContainerVerdict, mayBelongTo } from '../../base/lib/index.ts';
-import type { ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
+import { belongsToEcsTask, type ContainerVerdict, mayBelongTo } from '../../base/lib/index.ts';
+import type { ContainerExit, ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { notRegisteredFinding, startErrorFinding } from './container-findings.ts';
 import { faultLabelOf } from './deployed-findings.ts';
-import { ago, describeReportAge, type Finding, logsCommand, subjectOf } from './finding.ts';
+import { isExitOfTask, isSidecarNode, taskStatusRemedy } from './ecs-remedies.ts';
+import { ago, describeReportAge, type Finding, logsCommand, type Remedy, subjectOf } from './finding.ts';
 
 /**
  * @param reports The parts of the reports that concern the name.
@@ -30,24 +31,33 @@ export function absenceFindings(
     const ended = exits
       .toReversed()
       .filter(({ id, container, hasRestarted }) => !hasRestarted && !unstarted.has(id) && isFirst(container))
-      .map(({ id, container, services, cause, at, exitCode, isRemoved }): Finding => {
+      .map((exit): Finding => {
+        const { id, container, services, cause, at, exitCode, isRemoved } = exit;
         const how = cause === 'stopped' ? faultLabelOf(cause) : `exited with code ${exitCode}`;
         return {
           ...common,
           code: 'container_stopped',
           container,
           cause: `${subjectOf(node, container, services)} ${how} ${ago(at, nowMs)}${isRemoved ? ', and was removed' : ''}.`,
-          ...(isRemoved
-            ? { remedy: 'Deploy the service again, or stop its callers.' }
-            : (remedyForFinished(verdicts.get(id)) ?? {
-                remedy: `Start it on ${node}:`,
-                command: `docker start ${shellQuote(container)}`,
-              })),
+          ...(isExitOfTask(exit, report.containers)
+            ? { remedy: taskStatusRemedy }
+            : remedyForEnded(node, exit, verdicts.get(id))),
         };
       });
     const others = report.containers.filter((container) => isFirst(container.name));
     return [...ended, ...others.map((container) => ({ ...common, ...explain(name, container, report) }))];
   });
+}
+
+function remedyForEnded(
+  node: string,
+  { container, isRemoved }: ContainerExit,
+  verdict: ContainerVerdict | undefined,
+): Remedy {
+  if (isRemoved) return { remedy: 'Deploy the service again, or stop its callers.' };
+  return (
+    remedyForFinished(verdict) ?? { remedy: `Start it on ${node}:`, command: `docker start ${shellQuote(container)}` }
+  );
 }
 
 /** A start would repeat a job, such as a migration. Returns undefined if the user should start it. */
@@ -71,7 +81,9 @@ function explain(
       code: 'node_left',
       container: container.name,
       cause: `${subject} was ${describeReportAge(report)}, but the agent there has ${report.status} since.`,
-      remedy: `Start the agent on ${node}, or run the service on another host.`,
+      remedy: isSidecarNode(node)
+        ? taskStatusRemedy
+        : `Start the agent on ${node}, or run the service on another host.`,
     };
   }
   const notStarted = startErrorFinding(node, container);
@@ -80,14 +92,16 @@ function explain(
     return notRegisteredFinding(node, container, skipped);
   }
   if (registered.length === 0) {
+    const ofTask = belongsToEcsTask(container) ? { remedy: taskStatusRemedy } : undefined;
     return {
       code: 'container_stopped',
       container: container.name,
       cause: `${subject} is not running: ${skipped?.reason ?? container.state}.`,
-      ...(remedyForFinished(container.verdict) ?? {
-        remedy: `Read its logs on ${node}, and then start it:`,
-        command: logsCommand(container.name),
-      }),
+      ...(ofTask ??
+        remedyForFinished(container.verdict) ?? {
+          remedy: `Read its logs on ${node}, and then start it:`,
+          command: logsCommand(container.name),
+        }),
     };
   }
   if (registered.includes(name)) {

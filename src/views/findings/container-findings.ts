@@ -1,10 +1,12 @@
 /** Finds the containers in a host's report that have failed, are not registered or are misconfigured. */
-import { type DeployedContainer, suggestsNameLabel } from '../../base/lib/index.ts';
+import { belongsToEcsTask, type DeployedContainer, ecsAdvice, suggestsNameLabel } from '../../base/lib/index.ts';
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { deployedFinding, kindOf } from './deployed-findings.ts';
-import { ago, type ContainerFinding, describeLastExit, logsCommand, subjectOf } from './finding.ts';
+import { describeServicesOfTask, isExitOfTask, logsRemedy, taskExitRemedy, taskStatusRemedy } from './ecs-remedies.ts';
+import { ago, type ContainerFinding, describeLastExit, logsCommand, type Remedy, subjectOf } from './finding.ts';
+import { successorsIn } from './replacements.ts';
 
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deployed'>;
 
@@ -16,7 +18,7 @@ const repeatedCrashesMs = 3_600_000;
 /** Returns nothing for an agent that is down, because its report is outdated. */
 export function containerFindings(report: ReceivedHostReport, nowMs: number): readonly ContainerFinding[] {
   if (report.status !== 'alive') return [];
-  const failed = exitFindings(report, nowMs);
+  const failed = allExitFindings(report, nowMs);
   const explained = new Set(
     failed.filter(({ code }) => code !== 'container_crashes_repeatedly').map(({ container }) => container),
   );
@@ -26,8 +28,21 @@ export function containerFindings(report: ReceivedHostReport, nowMs: number): re
   return [...failed, ...others.flatMap((container) => registrationFinding(report.node, container) ?? [])];
 }
 
-/** Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. */
-export function exitFindings(report: Report, nowMs: number): readonly ContainerFinding[] {
+/**
+ * Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. ECS
+ * keeps the containers of a task for hours, and users must not remove them, so a replacement ends a single failure.
+ */
+export function exitFindings(
+  report: Report,
+  nowMs: number,
+  hasSuccessor = successorsIn([report]),
+): readonly ContainerFinding[] {
+  const isReplaced = (exit: ContainerExit): boolean =>
+    isExitOfTask(exit, report.containers) && hasSuccessor(exit) && !hasCrashedRepeatedly(exit, nowMs);
+  return allExitFindings({ ...report, exits: report.exits.filter((exit) => !isReplaced(exit)) }, nowMs);
+}
+
+function allExitFindings(report: Report, nowMs: number): readonly ContainerFinding[] {
   const { node, containers, exits, deployed = [] } = report;
   const ofDeployed = deployed.flatMap((container) => {
     const finding = findingOfDeployed(report, container, nowMs);
@@ -70,33 +85,44 @@ function findingsOfExits({ node, containers, exits }: Report, nowMs: number): re
   });
   const restarting = new Set(containers.filter(isDownInRestartLoop).map(({ id }) => id));
   const exited = exits.toReversed().flatMap((exit): ContainerFinding[] => {
-    const { id, container, services, cause, exitCode, at, hasRestarted, isRemoved } = exit;
+    const { id, container, services, cause, exitCode, at, hasRestarted } = exit;
+    const ofTask = isExitOfTask(exit, containers) ? taskExitRemedy(node, exit) : undefined;
     if (unstarted.some((finding) => finding.container === container)) return [];
     if (restarting.has(id)) return [restartLoopFinding(node, container, services, exit, nowMs)];
     const [code, label] = cause === 'stopped' || cause === 'finished' ? [] : kindOf(cause);
     if (hasCrashedRepeatedly(exit, nowMs) && (hasRestarted || code !== undefined))
-      return [repeatedCrashFinding(node, exit, nowMs)];
+      return [repeatedCrashFinding(node, exit, nowMs, ofTask)];
     if (code === undefined || label === undefined || hasRestarted) return [];
-    const remedy =
-      cause === 'out-of-memory'
-        ? { remedy: `Raise its memory limit on ${node} or reduce its memory use, and start it again.` }
-        : isRemoved
-          ? {
-              remedy: `It has been removed with its logs. To keep them, run it on ${node} without --rm, and do not remove it.`,
-            }
-          : { remedy: `Read its logs on ${node}, and then start or remove it:`, command: logsCommand(container) };
+    const remedy = ofTask ?? exitRemedy(node, exit);
     const text = `${subjectOf(node, container, services)} ${label} ${ago(at, nowMs)}, with exit code ${exitCode}.`;
     return [{ code, severity: 'critical', node, container, services, label, cause: text, ...remedy }];
   });
   const explained = new Set([...unstarted, ...exited].map(({ container }) => container));
-  const workers = containers.filter(({ name }) => !explained.has(name)).flatMap((it) => workerFinding(node, it) ?? []);
+  const workers = containers
+    .filter(({ name }) => !explained.has(name))
+    .flatMap((it) => workerFinding(node, it, containers) ?? []);
   return [...unstarted, ...exited, ...workers];
 }
 
-/** Reports the fault of a container that has no service and no other finding. It is a warning, because no call depends on it. */
-function workerFinding(node: string, container: ReportedContainer): ContainerFinding | undefined {
+const removedRemedy = (node: string): Remedy => ({
+  remedy: `It has been removed with its logs. To keep them, run it on ${node} without --rm, and do not remove it.`,
+});
+
+function exitRemedy(node: string, { container, cause, isRemoved }: ContainerExit): Remedy {
+  if (cause === 'out-of-memory')
+    return { remedy: `Raise its memory limit on ${node} or reduce its memory use, and start it again.` };
+  if (isRemoved) return removedRemedy(node);
+  return { remedy: `Read its logs on ${node}, and then start or remove it:`, command: logsCommand(container) };
+}
+
+/** Reports the fault of a container that has no service and no other finding. It is a warning, because no call is known to depend on it. */
+function workerFinding(
+  node: string,
+  container: ReportedContainer,
+  all: readonly ReportedContainer[],
+): ContainerFinding | undefined {
   const { name, services, verdict: { fault } = {} } = container;
-  if (fault !== 'restart-loop' && fault !== 'unhealthy') return undefined;
+  if (fault !== 'restart-loop' && fault !== 'unhealthy' && fault !== 'check-failing') return undefined;
   if (services.length > 0 || registrationFinding(node, container) !== undefined) return undefined;
   const [code, label] = kindOf(fault);
   return {
@@ -106,9 +132,8 @@ function workerFinding(node: string, container: ReportedContainer): ContainerFin
     container: name,
     services: [],
     label,
-    cause: `${subjectOf(node, name, [])} ${label}.`,
-    remedy: `Read its logs on ${node}:`,
-    command: logsCommand(name),
+    cause: `${subjectOf(node, name, [])} ${label}.${describeServicesOfTask(container, all)}`,
+    ...logsRemedy(node, name),
   };
 }
 
@@ -126,12 +151,14 @@ export function startErrorFinding(node: string, container: ReportedContainer): C
     services,
     label,
     cause: `${subjectOf(node, name, services)} ${label}: ${startError.replace(/\.$/, '')}.`,
-    remedy: `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`,
+    remedy: belongsToEcsTask(container)
+      ? `Remove that cause on ${node} or in the task definition. ${taskStatusRemedy}`
+      : `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`,
   };
 }
 
 /** The finding is a warning while the container runs, because calls reach it between the crashes. */
-function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number): ContainerFinding {
+function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number, remedy?: Remedy): ContainerFinding {
   const { container, services, crashes, hasRestarted, isRemoved } = exit;
   return {
     code: 'container_crashes_repeatedly',
@@ -141,11 +168,7 @@ function repeatedCrashFinding(node: string, exit: ContainerExit, nowMs: number):
     services,
     label: 'crashes repeatedly',
     cause: `${subjectOf(node, container, services)} has crashed ${crashes} times within an hour. ${describeLastExit(exit, nowMs)}`,
-    ...(isRemoved
-      ? {
-          remedy: `It has been removed with its logs. To keep them, run it on ${node} without --rm, and do not remove it.`,
-        }
-      : { remedy: `Read its logs on ${node}:`, command: logsCommand(container) }),
+    ...(remedy ?? (isRemoved ? removedRemedy(node) : logsRemedy(node, container))),
   };
 }
 
@@ -166,8 +189,7 @@ export function restartLoopFinding(
     services,
     label,
     cause: `${subjectOf(node, container, services)} ${label}.${last}`,
-    remedy: `Read its logs on ${node}:`,
-    command: logsCommand(container),
+    ...logsRemedy(node, container),
   };
 }
 
@@ -197,7 +219,7 @@ export function misconfigurationFinding(node: string, container: ReportedContain
     services,
     label: 'is misconfigured',
     cause: `${subjectOf(node, name, [])} is misconfigured. ${warnings.map(asSentence).join(' ')}${result}`,
-    remedy: 'Correct the setting and recreate the container. For details, run:',
+    remedy: `Correct the setting and ${belongsToEcsTask(container) ? ecsAdvice.deployRevision : 'recreate the container'}. For details, run:`,
     command: `portolan ps ${shellQuote(name)}`,
   };
 }

@@ -23,6 +23,8 @@ export interface Finding {
   readonly isDeployed?: true;
 }
 
+export type Remedy = Pick<Finding, 'remedy' | 'command'>;
+
 /** A finding about a container. */
 export interface ContainerFinding extends Finding {
   readonly container: string;

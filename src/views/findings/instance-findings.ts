@@ -14,7 +14,8 @@ import { hasNoResult, isNodeDown, sortChecks } from '../instance-health.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from '../maintenance-notes.ts';
 import { shellQuote } from '../setting-snippets.ts';
 import { restartLoopFinding } from './container-findings.ts';
-import { ago, type Finding, logsCommand } from './finding.ts';
+import { isSidecarNode, logsRemedy, taskStatusRemedy } from './ecs-remedies.ts';
+import { ago, type Finding } from './finding.ts';
 
 /** How long a new container may need to pass its checks, in ms. */
 const startupMs = 120_000;
@@ -156,7 +157,7 @@ function containerRemedy(
 ): Pick<Finding, 'remedy' | 'command'> {
   const note = networkCheckTypes.has(Type) ? notes.find((it) => it.startsWith(separateNetworkNotePrefix)) : undefined;
   const start = note === undefined ? 'Read' : `${asSentence(note)} If the check still fails, read`;
-  return { remedy: `${start} its logs on ${node}:`, command: logsCommand(name) };
+  return logsRemedy(node, name, start);
 }
 
 /** Describes instances that cannot become healthy if their HEALTHCHECK needs the other instances. */
@@ -189,8 +190,12 @@ export function downNodeFinding(
         ...common,
         code: 'agent_stopped',
         cause: `The agent on ${node} is stopped. Its host is up, but refuses connections to the gossip port.${affected}`,
-        remedy: `Start the agent on ${node}. If it is already running, a firewall rejects that port. To start its container:`,
-        command: 'docker start portolan',
+        ...(isSidecarNode(node)
+          ? { remedy: taskStatusRemedy }
+          : {
+              remedy: `Start the agent on ${node}. If it is already running, a firewall rejects that port. To start its container:`,
+              command: 'docker start portolan',
+            }),
       };
     case 'connected':
       return {

@@ -4,7 +4,7 @@ import type { ContainerExit, HostReport } from '../../base/model/index.ts';
 /** Returns whether each service of an exited container has got a new container since, perhaps on another host. */
 export type HasSuccessor = (exit: ContainerExit) => boolean;
 
-export function successorsIn(reports: readonly HostReport[]): HasSuccessor {
+export function successorsIn(reports: readonly Pick<HostReport, 'containers'>[]): HasSuccessor {
   const starts = new Map<string, number>();
   for (const { startedAt, services } of reports.flatMap(({ containers }) => containers)) {
     for (const { name } of services) starts.set(name, Math.max(starts.get(name) ?? 0, Date.parse(startedAt) || 0));

@@ -1,5 +1,5 @@
 /** Finds the names whose instances keep separate data, such as a database that was started on a second host by mistake. */
-import { readServiceMeta } from '../../base/lib/index.ts';
+import { belongsToEcsTask, readServiceMeta } from '../../base/lib/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { formatList } from '../format.ts';
 import type { Finding } from './finding.ts';
@@ -9,7 +9,8 @@ import type { Instance } from './instance-findings.ts';
 export function separateVolumeFindings(instances: readonly Instance[]): Finding[] {
   const uses = instances.flatMap(({ Node, Service }) => {
     const { volumes, hasSeparateVolumes, baseName = Service.Service } = readServiceMeta(Service.Meta);
-    if (volumes === undefined) return [];
+    // An agent up to version 0.6.0 also gives a digest to the mounts that ECS adds to each task.
+    if (volumes === undefined || Service.ID.split(':').some((name) => belongsToEcsTask({ name }))) return [];
     return { name: baseName.toLowerCase(), service: Service.Service, node: Node.Node, volumes, hasSeparateVolumes };
   });
   return [...groupBy(uses, ({ name }) => name)]

@@ -1,5 +1,5 @@
-/** Finds the names that several Compose projects use, so that a call reaches either project. */
-import { readServiceMeta } from '../../base/lib/index.ts';
+/** Finds the names that several Compose projects or ECS clusters use, so that a call reaches any of them. */
+import { ecsClusterOf, readServiceMeta } from '../../base/lib/index.ts';
 import type { NodeService } from '../../base/model/index.ts';
 import { groupBy } from '../failing-checks.ts';
 import { formatList } from '../format.ts';
@@ -11,16 +11,50 @@ export function calledNamesOf({ Service, Meta }: Pick<NodeService, 'Service' | '
   return [Service, readServiceMeta(Meta).baseName ?? []].flat().map((name) => name.toLowerCase());
 }
 
+/** A kind of group whose services are unrelated to those of another group. */
+interface OwnerKind {
+  readonly plural: string;
+  readonly ownerOf: (meta: NodeService['Meta']) => string | undefined;
+  readonly remedy: string;
+}
+
+const composeProjects: OwnerKind = {
+  plural: 'Compose projects',
+  ownerOf: (meta) => readServiceMeta(meta).project,
+  remedy: 'Give each project its own SERVICE_NAME, or use SERVICE_CLUSTER_PORTS without SERVICE_NAME.',
+};
+
+function ecsClustersOf(instances: readonly Instance[]): OwnerKind {
+  const scopes = new Set(instances.flatMap(({ Service }) => ecsClusterOf(Service.Meta)?.scope ?? []));
+  return {
+    plural: 'ECS clusters',
+    ownerOf(meta) {
+      const cluster = ecsClusterOf(meta);
+      return cluster && (scopes.size > 1 ? `${cluster.scope}:${cluster.name}` : cluster.name);
+    },
+    remedy: "Give each cluster's tasks their own SERVICE_NAME in dockerLabels.",
+  };
+}
+
 /** The findings are warnings, because the cluster may have worked this way for a long time. */
 export function sharedNameFindings(instances: readonly Instance[]): Finding[] {
+  return [composeProjects, ecsClustersOf(instances)].flatMap((kind) => findingsOfKind(kind, instances));
+}
+
+function findingsOfKind({ plural, ownerOf, remedy }: OwnerKind, instances: readonly Instance[]): Finding[] {
   const uses = instances.flatMap(({ Node, Service }) => {
-    const { project, isNameShared } = readServiceMeta(Service.Meta);
-    if (project === undefined) return [];
-    const use = { project, node: Node.Node, service: Service.Service, isDeclared: isNameShared };
+    const owner = ownerOf(Service.Meta);
+    if (owner === undefined) return [];
+    const use = {
+      owner,
+      node: Node.Node,
+      service: Service.Service,
+      isDeclared: readServiceMeta(Service.Meta).isNameShared,
+    };
     return calledNamesOf(Service).map((name) => ({ ...use, name }));
   });
   const shared = [...groupBy(uses, ({ name }) => name)].filter(
-    ([, own]) => own.some(({ project }) => project !== own[0]!.project) && own.some(({ isDeclared }) => !isDeclared),
+    ([, own]) => own.some(({ owner }) => owner !== own[0]!.owner) && own.some(({ isDeclared }) => !isDeclared),
   );
   // A shared base name stands for the names of its ports.
   const covered = new Set(
@@ -29,17 +63,16 @@ export function sharedNameFindings(instances: readonly Instance[]): Finding[] {
   return shared
     .filter(([name]) => !covered.has(name))
     .map(([name, own]): Finding => {
-      const projects = [...groupBy(own, ({ project }) => project)]
-        .map(([project, each]) => `${project} (on ${formatList([...new Set(each.map(({ node }) => node))].sort())})`)
+      const owners = [...groupBy(own, ({ owner }) => owner)]
+        .map(([owner, each]) => `${owner} (on ${formatList([...new Set(each.map(({ node }) => node))].sort())})`)
         .sort();
       return {
         code: 'name_shared',
         severity: 'warning',
         node: '',
         services: [...new Set(own.map(({ service }) => service))],
-        cause: `The Compose projects ${formatList(projects)} share the name ${name}, so its calls reach any of them.`,
-        remedy:
-          'Give each project its own SERVICE_NAME, or use SERVICE_CLUSTER_PORTS without SERVICE_NAME. If the sharing is intended, give all instances the label SERVICE_SHARED_NAME=true.',
+        cause: `The ${plural} ${formatList(owners)} share the name ${name}, so its calls reach any of them.`,
+        remedy: `${remedy} If the sharing is intended, give all instances the label SERVICE_SHARED_NAME=true.`,
       };
     });
 }

@@ -290,6 +290,25 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await page.locator('[data-state=empty]').getByText('No containers match the filter.').waitFor();
   });
 
+  test("a service's page follows the revisions of a deployment in ECS", async () => {
+    const run = (revision: string): Promise<void> =>
+      runContainer(`cart-${revision}`, {
+        SERVICE_NAME: 'cart',
+        SERVICE_ECS_FAMILY: 'cart',
+        SERVICE_ECS_REVISION: revision,
+      });
+    await run('9');
+    await open('dc1/services/cart');
+    await inMain('ECS revision: cart:9 (1 of 1 available)').waitFor();
+    await run('10');
+    await inMain('ECS revisions: cart:10 (1 of 1 available) and cart:9 (1 of 1 available)').waitFor();
+    await row('cart:10 on host-1').waitFor();
+    stack.nodes[0]!.engine.remove('cart-9');
+    await inMain('ECS revision: cart:10 (1 of 1 available)').waitFor();
+    stack.nodes[0]!.engine.remove('cart-10');
+    await expect.poll(() => passing('cart'), slowly).toEqual([]);
+  });
+
   test('rows and the selection stay in place while containers start, stop and change their health', async () => {
     await runContainer('edge-old', { 'com.docker.compose.project': 'edge', 'com.docker.compose.service': 'old' });
     // The test waits for the first check result. Until then the new service is critical, and the page would select it

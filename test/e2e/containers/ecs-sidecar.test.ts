@@ -132,6 +132,12 @@ describe('the life cycle of a task', { timeout: timeoutMs }, () => {
   test('a container is registered when it starts, and its check follows the health status that ECS reports', async () => {
     web['KnownStatus'] = 'RUNNING';
     await waitForStatus('shop', 'critical');
+    expect((await instances('shop'))[0]!.Service.Meta).toMatchObject({
+      ecs_task_arn: expect.stringContaining(task.id),
+      ecs_revision: '3',
+      ecs_cluster: 'staging',
+      ecs_zone: 'eu-west-1a',
+    });
     web['Health'] = { status: 'HEALTHY' };
     await waitForStatus('shop', 'passing');
     expect(await instances('shop')).toMatchObject([

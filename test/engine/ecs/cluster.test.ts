@@ -42,15 +42,14 @@ const serverStack = stackOf('servers', { Role: 'server', Size: '1' });
 const clientStack = stackOf('clients', { Size: '2' });
 
 /** Reads a shipped task definition and replaces its images with local ones. */
-const taskDefinition = (name: string): Promise<TaskDefinition> =>
+const taskDefinition = (name: string, replacements = {}): Promise<TaskDefinition> =>
   shippedDefinition(name, {
     '"image": "portolan"': `"image": "${image}"`,
     'nginx:stable-alpine': 'acme/one',
     'busybox:1.36': 'acme/plain',
-    '"SERVICE_CHECK_HTTP": "/"': '"SERVICE_CHECK_HTTP": "/health"',
-    // The data directory is moved to the instance's private /run, because Docker would otherwise create it on the test
-    // machine.
-    '/var/lib/portolan': '/run/portolan',
+    '"http://127.0.0.1/"': '"http://127.0.0.1/health"',
+    'arn:aws:ssm:eu-west-1:123456789012:parameter': '',
+    ...replacements,
   });
 
 /** Defines a task with a dynamic host port that responds with `FAMILY:80`. */
@@ -188,9 +187,8 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     const definition = await taskDefinition('caller');
     const [web, ...others] = definition.containerDefinitions;
     const program = await readFile(join(import.meta.dirname, 'support/storefront.mjs'), 'utf8');
-    // The application borrows Node.js from the agent's image, whose own health check would fail here.
-    const healthCheck = { command: ['NONE'] };
-    const application = { ...web!, image, healthCheck, entryPoint: ['node', '--input-type=module', '-e', program] };
+    // The application borrows Node.js from the agent's image.
+    const application = { ...web!, image, entryPoint: ['node', '--input-type=module', '-e', program] };
     return first.ecs.runTask({ ...definition, containerDefinitions: [application, ...others] });
   }
 
@@ -295,6 +293,67 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     shopTasks = replacements;
   });
 
+  test('with two tasks of each example, doctor -cluster and ps are quiet before and after a rolling replacement', async () => {
+    const fargate = await Promise.all([launch(clientStack), launch(clientStack)]);
+    onTestFinished(async () => void (await Promise.all(fargate.map((each) => each.terminate()))), testTimeoutMs);
+    for (const each of fargate) each.bootAsFargate();
+    await Promise.all(fargate.map((each) => each.pull(image)));
+    const storefront = await taskDefinition('caller');
+    // The mock of the task metadata has port 80 in the network namespace of such a task.
+    const withSidecar = await taskDefinition('fargate', {
+      '"acme/one"': '"acme/plain", "command": ["httpd", "-f", "-p", "8080", "-h", "/www"], "stopTimeout": 1',
+      '"SERVICE_PORT": "80"': '"SERVICE_PORT": "8080"',
+      '127.0.0.1/': '127.0.0.1:8080/',
+    });
+
+    type Placed = (typeof shopTasks)[number];
+    async function start(instance: ContainerInstance, definition: TaskDefinition): Promise<Placed> {
+      const task = await instance.ecs.runTask(definition);
+      await instance.ecs.waitUntilHealthy(task, 'web');
+      return [instance, task];
+    }
+    async function replace(tasks: readonly Placed[]): Promise<Placed[]> {
+      const replacements: Placed[] = [];
+      for (const [instance, task] of tasks) {
+        const isOnlyTask = fargate.includes(instance);
+        if (isOnlyTask) await instance.ecs.stopTask(task);
+        replacements.push(await start(instance, { ...task.definition, revision: 2 }));
+        if (!isOnlyTask) await instance.ecs.stopTask(task);
+      }
+      return replacements;
+    }
+    const portolan = ({ engine }: ContainerInstance, container: string, ...args: string[]): Promise<string> =>
+      engine.docker('exec', '-e', `CONSUL_HTTP_TOKEN=${adminToken}`, container, 'portolan', ...args);
+    async function expectQuiet(revision: number, sidecars: readonly Placed[]): Promise<void> {
+      const slowly = { timeout: waitTimeoutMs, interval: 2_000 };
+      const filter = `filter=Service.Meta.ecs_revision == "${revision}" and Service.Meta.ecs_zone == "eu-west-1a"`;
+      const passing = async (name: string): Promise<unknown> =>
+        JSON.parse(await first.api(`health/service/${name}?passing`, '-G', '--data-urlencode', filter));
+      await expect.poll(() => passing('shop'), slowly).toHaveLength(4);
+      await expect.poll(() => passing('storefront'), slowly).toHaveLength(2);
+      await expect
+        .poll(() => portolan(first, 'portolan', 'doctor', '-cluster'), slowly)
+        .toMatch(/^No problems found on 5 hosts\./);
+      // Problems and findings would precede the summary.
+      for (const each of [first, second]) expect(await portolan(each, 'portolan', 'ps')).toMatch(/^i-\d+: 2 passing\n/);
+      for (const [each, { containers }] of sidecars)
+        expect(await portolan(each, containers.get('portolan')!.id, 'ps')).toMatch(/^ecs-\w+: 1 passing\n/);
+      expect(await portolan(first, 'portolan', 'ps', '-cluster')).not.toMatch(/The container|Warning/);
+    }
+
+    let [callers, sidecars] = await Promise.all([
+      Promise.all([first, second].map((each) => start(each, storefront))),
+      Promise.all(fargate.map((each) => start(each, withSidecar))),
+    ]);
+    try {
+      await expectQuiet(1, sidecars);
+      [shopTasks, callers, sidecars] = await Promise.all([replace(shopTasks), replace(callers), replace(sidecars)]);
+      await expectQuiet(2, sidecars);
+    } finally {
+      await Promise.all([...callers, ...sidecars].map(([instance, task]) => instance.ecs.stopTask(task)));
+    }
+  });
+
   test('a task calls a service on another instance by name, and no call fails while the tasks of both are replaced', async () => {
     const caller = await startCaller();
     await expectMoreCalls(caller);
@@ -335,6 +394,20 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     orders = await second.ecs.runTask(webServer('orders'));
     await waitForCalls(first, 'orders');
     expect(await first.api('health/service/orders')).toContain('portolan-cluster-port');
+  });
+
+  test("a host task with one mapped port is found and called by its family's name", async () => {
+    const port = 40_000;
+    const web = { name: 'web', image: 'acme/one', command: ['serve', 'edge', String(port)], stopTimeout: 0 };
+    const task = await second.ecs.runTask({
+      family: 'edge',
+      networkMode: 'host',
+      containerDefinitions: [{ ...web, portMappings: [{ containerPort: port, hostPort: port }] }],
+    });
+    for (const name of ['edge', `edge-${port}`]) await waitForAddress(first, `${name}.service.consul`, second.address);
+    for (const dialed of [80, port])
+      expect(await callFrom(first, `http://edge.virtual.consul:${dialed}/`)).toBe(`edge:${port}`);
+    await second.ecs.stopTask(task);
   });
 
   describe('with an instance whose agent is of version 0.3.0', () => {
@@ -436,8 +509,7 @@ describe.skipIf(skipReason !== undefined)('an ECS cluster from the template', { 
     await expect(instance.attemptSetup()).rejects.toThrow('waiting for the daemon task');
     // A second failure is not signalled.
     expect(vpc.aws.signals.get(instance.id)).toBeUndefined();
-    await instance.exec('sh', '-c', `echo ${registryPassword} | docker login -u AWS --password-stdin ${registryHost}`);
-    await instance.exec('docker', 'pull', image);
+    await instance.pull(image);
     await instance.ecs.runTask({
       ...(await taskDefinition('host')),
       taskRoleArn: 'arn:aws:iam::123456789012:role/task',

@@ -1,22 +1,11 @@
-/**
- * A mock of the ECS agent's introspection endpoint on loopback. The response format follows the real agent's source
- * code.
- */
+/** A mock of the ECS agent's introspection endpoint on loopback. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-
-export interface MockTask {
-  readonly containerIds: readonly string[];
-  /** The address of an awsvpc task. */
-  readonly address?: string;
-  /** The names of the containers that have a port mapping, by ID. */
-  readonly mapped?: Readonly<Record<string, string>>;
-  isStopping?: boolean;
-}
+import { introspectionOf, type TaskState, unknownTask } from './ecs-documents.ts';
 
 export class MockEcsAgent {
-  readonly tasks: MockTask[] = [];
+  readonly tasks: TaskState[] = [];
   /** The paths of all requests, including those that failed. */
   readonly requests: string[] = [];
   /** While this is set, every connection is closed without a response. */
@@ -25,9 +14,10 @@ export class MockEcsAgent {
     this.requests.push(request.url!);
     if (this.isDown) return void response.destroy();
     const id = new URL(request.url!, this.url).searchParams.get('dockerid');
-    const task = this.tasks.find(({ containerIds }) => containerIds.includes(id ?? ''));
+    const task = this.tasks.find(({ containers }) => containers.some(({ Id }) => Id === id));
     response.statusCode = id !== null && task === undefined ? 404 : 200;
-    response.end(JSON.stringify(id === null ? { Tasks: this.tasks.map(taskDocument) } : task && taskDocument(task)));
+    if (id === null) response.end(JSON.stringify({ Tasks: this.tasks.map(introspectionOf) }));
+    else response.end(JSON.stringify(task === undefined ? unknownTask : introspectionOf(task)));
   });
 
   static async start(): Promise<MockEcsAgent> {
@@ -46,20 +36,4 @@ export class MockEcsAgent {
     this.#server.closeAllConnections();
     await closed;
   }
-}
-
-function taskDocument({ containerIds, address, mapped = {}, isStopping }: MockTask): object {
-  const Networks = address === undefined ? undefined : [{ NetworkMode: 'awsvpc', IPv4Addresses: [address] }];
-  return {
-    DesiredStatus: isStopping === true ? 'STOPPED' : 'RUNNING',
-    KnownStatus: 'RUNNING',
-    Containers: containerIds.map((DockerId) => ({
-      DockerId,
-      Networks,
-      ...(DockerId in mapped && {
-        Name: mapped[DockerId],
-        Ports: [{ ContainerPort: 80, Protocol: 'tcp', HostPort: 80 }],
-      }),
-    })),
-  };
 }

@@ -233,7 +233,7 @@ function logBody({ logs = [], tty = false }: Pick<MockContainer, 'logs' | 'tty'>
   return Buffer.concat(messages);
 }
 
-function inspectDocument(id: string, container: MockContainer): ContainerInspect {
+export function inspectDocument(id: string, container: MockContainer): ContainerInspect {
   const { name, image = 'acme/app:1', labels = {}, env = [], network = 'bridge' } = container;
   const ports = Object.entries(container.ports ?? {}).map(
     ([port, published]) => [port.includes('/') ? port : `${port}/tcp`, bindingsOf(published)] as const,

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { ecsLabelsOf, taskMetadataOf } from './ecs-documents.ts';
 
 /** The fields of a container in the response, which a test may change at any time. */
 export type TaskContainer = Record<string, unknown> & { readonly DockerId: string };
@@ -12,6 +13,12 @@ export const taskAddress = '192.0.2.20';
 
 export class MockTaskMetadata {
   readonly id = randomBytes(16).toString('hex');
+  readonly #identity = {
+    arn: `arn:aws:ecs:eu-west-1:123456789012:task/staging/${this.id}`,
+    cluster: 'arn:aws:ecs:eu-west-1:123456789012:cluster/staging',
+    family: 'Shop',
+    revision: '3',
+  };
   readonly containers: TaskContainer[] = [];
   desiredStatus = 'RUNNING';
   networkMode = 'awsvpc';
@@ -48,6 +55,7 @@ export class MockTaskMetadata {
       KnownStatus: 'RUNNING',
       StartedAt: new Date().toISOString(),
       ...fields,
+      Labels: { ...(fields['Labels'] as object | undefined), ...ecsLabelsOf(this.#identity, name) },
     };
     this.containers.push(container);
     return container;
@@ -56,13 +64,13 @@ export class MockTaskMetadata {
   document(): object {
     const Networks = [{ NetworkMode: this.networkMode, IPv4Addresses: [taskAddress] }];
     return {
-      Cluster: 'arn:aws:ecs:eu-west-1:123456789012:cluster/staging',
-      TaskARN: `arn:aws:ecs:eu-west-1:123456789012:task/staging/${this.id}`,
-      Family: 'Shop',
-      Revision: '3',
+      ...taskMetadataOf({
+        ...this.#identity,
+        desiredStatus: this.desiredStatus,
+        knownStatus: 'RUNNING',
+        containers: [],
+      }),
       LaunchType: 'FARGATE',
-      DesiredStatus: this.desiredStatus,
-      KnownStatus: 'RUNNING',
       Containers: this.containers.map((container) => ({ DesiredStatus: this.desiredStatus, Networks, ...container })),
     };
   }

@@ -14,7 +14,7 @@ function instancesOf(node: string, mount: EngineMount, labels = {}): CheckServic
   const settings = settingsOf(optionsOf(), { id: 'ENGINE', name: node, podman: false });
   return mapContainer({ inspect: { ...container, Mounts: [mount] } }, settings).services.map(
     ({ definition: { name, meta } }) =>
-      ({ Node: { Node: node }, Service: { Service: name, Meta: meta } }) as CheckServiceNode,
+      ({ Node: { Node: node }, Service: { ID: 'host:db:80', Service: name, Meta: meta } }) as CheckServiceNode,
   );
 }
 

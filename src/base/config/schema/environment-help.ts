@@ -69,6 +69,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     AWS_USE_DUALSTACK_ENDPOINT: 'Set it to `true` to use the AWS endpoints that support IPv6.',
     PORTOLAN_ECS_AGENT_URL:
       "The introspection endpoint of the host's ECS agent, such as `http://172.17.0.1:51678`. By default, port 51678 is tried on loopback and at the host's address.",
+    PORTOLAN_ECS_ZONE:
+      'The Availability Zone in the metadata of the services of ECS tasks. The ECS user data script sets it.',
     'AWS_EXECUTION_ENV, ECS_CONTAINER_METADATA_FILE, ECS_CONTAINER_METADATA_URI, ECS_CONTAINER_METADATA_URI_V4':
       "ECS sets these. The agent uses them to detect its task's network mode and its host's address.",
   },

@@ -40,6 +40,9 @@ export const ownershipMetaKeys = {
   networkOwner: 'portolan-network',
 } as const;
 
+/** Ends the value of `portolan-port` for an optional alias. A key of its own could displace one of the user's. */
+export const optionalAliasSuffix = ',optional';
+
 /** A field is undefined if the service lacks its key, or if the value is invalid. */
 interface ServiceMeta {
   readonly engine: string | undefined;
@@ -62,6 +65,8 @@ interface ServiceMeta {
   readonly isNameShared: boolean;
   readonly volumes: string | undefined;
   readonly hasSeparateVolumes: boolean;
+  /** Whether it is an alias that the user has not asked for, so that the token may lack the permission for it. */
+  readonly isOptionalAlias: boolean;
 }
 
 export function readServiceMeta(meta: Readonly<Record<string, string>> | null | undefined): ServiceMeta {
@@ -83,6 +88,7 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     isNameShared: meta?.[callMetaKeys.sharedName] === 'true',
     volumes: meta?.[callMetaKeys.volumes],
     hasSeparateVolumes: meta?.[callMetaKeys.separateVolumes] === 'true',
+    isOptionalAlias: meta?.[ownershipMetaKeys.port]?.endsWith(optionalAliasSuffix) === true,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Reports how the caller's own calls may differ from the test. */
+import { ecsAdvice } from '../../../base/lib/index.ts';
 import { everydayTokens } from '../../../base/model/index.ts';
 import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
 import { isNotHttp, protocolOf } from '../trace/called-name.ts';
@@ -6,7 +7,7 @@ import { mentions } from '../trace/callers.ts';
 import { portsOf } from '../trace/select-instances.ts';
 import { listensOn } from '../trace/targets.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
-import { asWarning, describeCaller, type Explanation } from './explanation.ts';
+import { adviceFor, asWarning, describeCaller, type Explanation } from './explanation.ts';
 
 const httpPort = 80;
 
@@ -25,7 +26,7 @@ export function proxyFinding({ caller, name, attempts, called }: CallTrace): Exp
     protocol === 'http' || protocol === 'ws' ? /^(?:http|all)_proxy=(.+)/is : /^(?:https|all)_proxy=(.+)/is;
   const applies = protocol !== undefined && valuesOf(variable).length > 0;
   const cause = `The container ${caller.name} has a proxy variable, and NO_PROXY does not cover ${name}. Its HTTP clients ${applies ? 'probably' : 'may'} send this call to the proxy, which was not tested.`;
-  const remedy = `Unless the proxy can reach it, add ${name} to NO_PROXY and no_proxy, and recreate the container.`;
+  const remedy = `Unless the proxy can reach it, add ${name} to NO_PROXY and no_proxy, and ${adviceFor(caller, 'recreate the container', ecsAdvice.deployRevision)}.`;
   const finding: Explanation = { code: 'caller_uses_proxy', cause, remedy };
   return applies ? finding : asWarning(finding);
 }
@@ -81,7 +82,11 @@ export function nameWarnings(trace: CallTrace): readonly Explanation[] {
   // The probe asks the resolvers in order, as glibc and Docker's own resolver do.
   if (resolvers.length > 1 && caller?.networks.every(({ Name }) => Name === 'bridge') === true) {
     const cause = `The container ${caller.name} is on the default bridge and has the resolvers ${formatList(resolvers)}. If its image uses musl, as Alpine does, it takes the first response of any of them.`;
-    const remedy = 'Give it only the agent as its resolver, or attach it to a user-defined network.';
+    const remedy = adviceFor(
+      caller,
+      'Give it only the agent as its resolver, or attach it to a user-defined network.',
+      'List only the agent in dnsServers in the task definition.',
+    );
     warnings.push({ code: 'caller_resolver', cause, remedy });
   }
   return warnings.map((it) => ({ severity: 'warning', ...it }));

@@ -1,4 +1,5 @@
 /** Explains a connection that fails, by the kind of its target. */
+import { ecsAdvice } from '../../../base/lib/index.ts';
 import { formatList, isNodeDown } from '../../../views/index.ts';
 import { isConnected, isRejected } from '../probe/call-probe.ts';
 import type { Attempt } from '../probe/system.ts';
@@ -7,7 +8,16 @@ import { iccOption } from '../trace/private-access.ts';
 import { containerAt, listensOn, publishedPortOf } from '../trace/targets.ts';
 import type { TracedInstance } from '../trace/instance-connections.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
-import { asWarning, describeAttempt, describeCaller, type Explanation, listUsableNames } from './explanation.ts';
+import {
+  adviceFor,
+  asWarning,
+  describeAttempt,
+  describeCaller,
+  ecsNetworkRemedy,
+  type Explanation,
+  hostEntryFor,
+  listUsableNames,
+} from './explanation.ts';
 import {
   explainListeners,
   failureCode,
@@ -72,8 +82,7 @@ export function connectionFinding(trace: CallTrace, failed: Attempt, nowMs: numb
   if (target.kind === 'self') {
     const listening = target.sockets === undefined ? '' : ` ${explainListeners(target, nowMs).cause}`;
     const cause = `${observed} That address is the container itself, and not its host or another container.${listening}${listUsableNames(trace)}`;
-    const remedy =
-      'Call another container by its name. For a program on the host, add "extra_hosts: host.docker.internal:host-gateway" and call that name.';
+    const remedy = `Call another container by its name. For a program on the host, add ${hostEntryFor(trace.caller)} and call that name.`;
     return { code: 'unexpected_address', cause, remedy };
   }
   if (isInHostsFile) observed += ` The address of ${name} comes from the caller's /etc/hosts.`;
@@ -168,7 +177,11 @@ function neighborFinding(trace: CallTrace, failed: Attempt, connection: string, 
   const why = network
     ? `The network ${network.Name} does not let its containers reach each other.`
     : 'The caller is not on its network.';
-  const remedy = `Attach both containers to one user-defined network without the option ${iccOption}=false.`;
+  const remedy = adviceFor(
+    caller,
+    `Attach both containers to one user-defined network without the option ${iccOption}=false.`,
+    ecsNetworkRemedy,
+  );
   return { code: 'caller_isolated', cause: `${observed} ${why}`, remedy };
 }
 
@@ -205,6 +218,6 @@ function otherAddress(trace: CallTrace, observed: string): Explanation | undefin
   const source = isInHostsFile ? 'an extra_hosts entry or another line of its /etc/hosts' : resolver;
   const cause = `${observed} ${name} resolves to ${formatList(lookup.addresses)} there. That comes from ${source}, and not from the agent.`;
   const correction = name === dnsName ? 'correct it' : `correct it or call ${dnsName}`;
-  const remedy = `If that is not intended, ${correction}, and recreate the caller.`;
+  const remedy = `If that is not intended, ${correction}, and ${adviceFor(trace.caller, 'recreate the caller', ecsAdvice.deployRevision)}.`;
   return { code: 'unexpected_address', cause, remedy };
 }

@@ -1,4 +1,5 @@
 /** The wording that the steps share. */
+import { belongsToEcsTask } from '../../../base/lib/index.ts';
 import { capitalize, type Finding } from '../../../views/index.ts';
 import type { Attempt, Connection } from '../probe/system.ts';
 import { endpointText } from '../trace/select-instances.ts';
@@ -8,6 +9,10 @@ import type { CallTrace } from '../trace/trace-call.ts';
 export type Explanation = Pick<Finding, 'code' | 'cause' | 'remedy'> & Partial<Finding>;
 
 export const asWarning = (explanation: Explanation): Explanation => ({ ...explanation, severity: 'warning' });
+
+/** Returns the advice that fits the container. @param inEcs The advice if it belongs to an ECS task. */
+export const adviceFor = (container: { readonly name: string } | undefined, usual: string, inEcs: string): string =>
+  container !== undefined && belongsToEcsTask(container) ? inEcs : usual;
 
 export const describeCaller = ({ access, caller }: CallTrace): string =>
   caller ? `the container ${caller.name}` : access ? 'a new container on the default bridge' : 'this host';
@@ -32,3 +37,15 @@ export const listUsableNames = (trace: CallTrace): string =>
   trace.usableNames.length === 0
     ? ''
     : ` ${capitalize(describeCaller(trace))} can use these names: ${trace.usableNames.join(', ')}.`;
+
+/** Returns the setting that makes a name lead to the container's host. */
+export const hostEntryFor = (container: { readonly name: string } | undefined, name = 'host.docker.internal'): string =>
+  adviceFor(
+    container,
+    `"extra_hosts: ${name}:host-gateway"`,
+    `an entry in extraHosts that maps ${name} to the bridge's gateway`,
+  );
+
+/** ECS cannot attach a task to a user-defined network. */
+export const ecsNetworkRemedy =
+  "Call the service's registered name. Within one ECS task, you can also use links in the task definition.";

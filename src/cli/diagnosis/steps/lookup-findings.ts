@@ -1,10 +1,17 @@
 /** Explains a name that does not resolve. It follows the query from the caller's network to the agent and the catalog. */
-import { dockerResolver } from '../../../base/lib/index.ts';
+import { dockerResolver, ecsAdvice } from '../../../base/lib/index.ts';
 import { formatList } from '../../../views/index.ts';
 import { isOutsideName } from '../trace/called-name.ts';
 import { type LocalContainer, resolversOf, sharedNetworks } from '../trace/callers.ts';
 import { type CallTrace, isService } from '../trace/trace-call.ts';
-import { describeCaller, type Explanation, listUsableNames } from './explanation.ts';
+import {
+  adviceFor,
+  describeCaller,
+  ecsNetworkRemedy,
+  type Explanation,
+  hostEntryFor,
+  listUsableNames,
+} from './explanation.ts';
 import { catalogFindings, shortNameRemedy, virtualAddressesOff } from './name-findings.ts';
 import { hostFindings, isolationOf, lostNetworkOf, wrongRouteOf } from './path-findings.ts';
 
@@ -64,7 +71,9 @@ function resolverFinding(trace: CallTrace, agent: string | undefined, observed: 
     needsAgent
   ) {
     const cause = `${observed} It uses the host's network, where the agent cannot tell its project, so it has no short names.`;
-    const setting = trace.usableNames.includes(dnsName) ? '' : `, and give the container "dns: ${agent}"`;
+    const setting = trace.usableNames.includes(dnsName)
+      ? ''
+      : `, and give the container ${adviceFor(caller, `"dns: ${agent}"`, `the network mode bridge and ${agent} in dnsServers`)}`;
     return { code: 'lookup_failed', cause, remedy: `Call ${dnsName} instead${setting}.` };
   }
   if (!trace.isKnownToAgent) return undefined;
@@ -74,7 +83,11 @@ function resolverFinding(trace: CallTrace, agent: string | undefined, observed: 
   }
   const settings = resolvers.length === 0 ? 'has no dns setting' : `asks ${resolvers.join(', then ')}`;
   const cause = `${observed} The agent at ${agent} does resolve it. The container ${settings}.`;
-  const remedy = `Recreate the container with "dns: ${agent}" in Compose or "--dns ${agent}", as its first resolver and without ndots.`;
+  const remedy = adviceFor(
+    caller,
+    `Recreate the container with "dns: ${agent}" in Compose or "--dns ${agent}", as its first resolver and without ndots.`,
+    `Put ${agent} first in the container's dnsServers, which needs the network mode bridge, and ${ecsAdvice.deployRevision}.`,
+  );
   return { code, cause, remedy };
 }
 
@@ -121,7 +134,7 @@ function namesakeFinding(trace: CallTrace, caller: LocalContainer, namesake: Loc
     return { code, cause, remedy: owner.Id === caller.owner.Id ? 'Call localhost.' : 'Call that container instead.' };
   }
   if (owner.HostConfig?.NetworkMode === 'host') {
-    const remedy = 'Give the caller "extra_hosts: host.docker.internal:host-gateway", and call that name.';
+    const remedy = `Give the caller ${hostEntryFor(caller)}, and call that name.`;
     return { code, cause: `${name} has no name in DNS, because it uses the host's network.`, remedy };
   }
   const shared = sharedNetworks(caller, namesake).flatMap(({ Name = '' }) =>
@@ -134,7 +147,11 @@ function namesakeFinding(trace: CallTrace, caller: LocalContainer, namesake: Loc
       isOwnProject && trace.access?.agentResolver !== undefined
         ? ` Or let the agent connect them, which also works across hosts: ${shortNameRemedy}`
         : '';
-    const remedy = `Attach both containers to one user-defined network. The default bridge has no names.${byAgent}`;
+    const remedy = adviceFor(
+      caller,
+      `Attach both containers to one user-defined network. The default bridge has no names.${byAgent}`,
+      ecsNetworkRemedy,
+    );
     return { code, cause, remedy };
   }
   const aliases = shared.flatMap((network) => owner.NetworkSettings?.Networks?.[network]?.Aliases ?? []);
@@ -159,7 +176,7 @@ function outsideFinding(trace: CallTrace, observed: string): Explanation {
   const onHost = hostLookup?.addresses.length ? ` This host resolves it to ${formatList(hostLookup.addresses)}.` : '';
   const cause = `${observed} ${isMissing ? `According to ${asked}, it does not exist` : `The query to ${asked} fails or gets no response`}.${onHost}${listUsableNames(trace)}`;
   const remedy = /^host\.(?:docker|containers)\.internal$/i.test(name)
-    ? `On Linux, a container gets this name from "extra_hosts: ${name}:host-gateway".`
+    ? `On Linux, a container gets this name from ${hostEntryFor(trace.caller, name)}.`
     : 'Correct the name, or give the caller a resolver that it can reach on port 53 and that knows the name.';
   return { code: onHost === '' ? (isMissing ? 'unknown_name' : 'lookup_failed') : 'caller_resolver', cause, remedy };
 }

@@ -1,13 +1,13 @@
 /** Explains a call that fails on its way: in the caller's network, in this host's rules or by an agent's problem. */
 import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../base/interfaces/index.ts';
-import { cidrContains, inNetwork, parseCidr, parseIp } from '../../../base/lib/index.ts';
+import { cidrContains, ecsAdvice, inNetwork, parseCidr, parseIp } from '../../../base/lib/index.ts';
 import type { AgentProblem } from '../../../base/model/index.ts';
 import { parseRoutes } from '../../../host/environment/index.ts';
 import { formatList, problemFinding, revokedHostFinding, shellQuote } from '../../../views/index.ts';
 import type { LocalContainer } from '../trace/callers.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import { endpointText } from '../trace/select-instances.ts';
-import { asWarning, type Explanation } from './explanation.ts';
+import { adviceFor, asWarning, type Explanation } from './explanation.ts';
 import { listContainerRules, listRules, locateCallerFailure } from './progress-findings.ts';
 
 /** A container that shares another's network keeps the old namespace, without an interface, when that one stops. */
@@ -19,7 +19,11 @@ export function lostNetworkOf(caller: LocalContainer | undefined, observed: stri
   return {
     code: 'caller_isolated',
     cause: `${observed} It uses the network of the container ${sharedNetworkOwner}, which has stopped or restarted since. It therefore has no interface except loopback.`,
-    remedy: 'Start that container, and then restart or recreate the caller.',
+    remedy: adviceFor(
+      caller,
+      'Start that container, and then restart or recreate the caller.',
+      `To restore its network, ${ecsAdvice.replaceTask}.`,
+    ),
   };
 }
 
@@ -39,7 +43,11 @@ export function isolationOf(
   return {
     code: 'caller_isolated',
     cause: `${observed} It is attached ${kinds.length === 0 ? 'to no network' : `only to ${formatList(kinds)}, which has no path through this host`}.`,
-    remedy: 'Attach the container to a bridge network that is not internal.',
+    remedy: adviceFor(
+      caller,
+      'Attach the container to a bridge network that is not internal.',
+      `For calls by name, ${ecsAdvice.deployRevision} with the network mode bridge. An awsvpc task can read SRV records or use the HTTP API instead.`,
+    ),
   };
 }
 
@@ -82,8 +90,7 @@ export function wrongRouteOf(
   return {
     code,
     cause: `${observed} ${why}`,
-    remedy:
-      'Route that address through the gateway of its bridge network, for example with an exception in its VPN client, or recreate the container. To list its routes, run this as root:',
+    remedy: `Route that address through the gateway of its bridge network, for example with an exception in its VPN client, or ${adviceFor(caller, 'recreate the container', ecsAdvice.replaceTask)}. To list its routes, run this as root:`,
     command: listContainerRules(caller.name),
   };
 }

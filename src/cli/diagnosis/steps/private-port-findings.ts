@@ -15,7 +15,7 @@ import { domainOf } from '../trace/read-name.ts';
 import { containerPortOf, portsOf } from '../trace/select-instances.ts';
 import type { TracedInstance } from '../trace/instance-connections.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
-import { asWarning, type Explanation } from './explanation.ts';
+import { adviceFor, asWarning, type Explanation } from './explanation.ts';
 
 /** Returns the instances in use that deny the caller. A call from the host is never denied. */
 export function denyingInstances({ instances, isVirtual, access, caller }: CallTrace): readonly TracedInstance[] {
@@ -55,7 +55,9 @@ export function denialFinding(trace: CallTrace, port?: number): Explanation | un
   const isInternal = local.length > 0 && local.length === wanted.length && local.every((it) => it.Internal === true);
   const alternative = isInternal ? ', and keep a network that is not internal' : ', if it is meant to have access';
   const absent = wanted.length > 0 && local.length === 0 ? ' This host has no such network yet.' : '';
-  const finding = { code: 'caller_not_permitted', cause, remedy: `${attach}${alternative}.${absent}` } as const;
+  const inEcs = 'An ECS task cannot join such a network. If it is meant to have access, the port must not be private.';
+  const remedy = adviceFor(caller, `${attach}${alternative}.${absent}`, inEcs);
+  const finding = { code: 'caller_not_permitted', cause, remedy } as const;
   return isPartial ? asWarning(finding) : finding;
 }
 

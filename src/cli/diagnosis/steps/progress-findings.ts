@@ -1,5 +1,6 @@
 /** Says where a failed connection has ended, by the records of the hosts that it passes. */
 import type { ProbeRecord } from '../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../base/lib/index.ts';
 import { formatList, shellQuote } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
 import type { TracedInstance } from '../trace/instance-connections.ts';
@@ -7,6 +8,7 @@ import { isPrivate } from '../trace/private-access.ts';
 import { listensOn, type Target } from '../trace/targets.ts';
 import type { CallTrace } from '../trace/trace-call.ts';
 import type { Explanation } from './explanation.ts';
+import { adviceFor } from './explanation.ts';
 import { addressesAtPort, hasListenerFault } from './listener-findings.ts';
 
 /** The cause continues the description of the connection. Without a code, the connection's result gives it. */
@@ -145,7 +147,7 @@ function inContainer(
   const queue = isListening ? 'No connection waits for its program, so' : 'Unless its program hangs,';
   return {
     cause: `${passed} The container does not reply. ${queue} a firewall rule in the container ${verbFor(attempt)} it, the container's route to ${source} is wrong, or its link to the host is broken.`,
-    remedy: `Correct the container's network, or recreate the container. If that is intact, check with "bridge link" that its veth is attached to the host's bridge, and check the host's route to the container. ${list}`,
+    remedy: `Correct the container's network, or ${adviceFor(target, 'recreate the container', ecsAdvice.replaceTask)}. If that is intact, check with "bridge link" that its veth is attached to the host's bridge, and check the host's route to the container. ${list}`,
     command,
   };
 }
@@ -207,8 +209,7 @@ export function locateCallerFailure({
   if (source === '')
     return {
       cause: `The container's packets do not arrive on this host, so a firewall rule or a route in the calling container ${verbFor(attempt)} them, or its link to the bridge is broken.`,
-      remedy:
-        "Correct the container's own rules and routes, such as those of a VPN client, or recreate it. To list them, run this as root:",
+      remedy: `Correct the container's own rules and routes, such as those of a VPN client, or ${adviceFor(caller, 'recreate it', ecsAdvice.replaceTask)}. To list them, run this as root:`,
       ...inCaller,
     };
   if (events.includes('accepted')) {
@@ -226,7 +227,7 @@ export function locateCallerFailure({
     return forwardFilter('this host', attempt, record, `from ${source} to this server`);
   if (target.kind === 'host') return undefined;
   const unidentified = instances.some(isPrivate)
-    ? ' If there is none, the agent has not identified the caller of this private port, and a restart of the caller corrects that.'
+    ? ` If there is none, the agent has not identified the caller of this private port, and ${adviceFor(caller, 'a restart of the caller', 'a replacement of its ECS task')} corrects that.`
     : '';
   return (
     fullConntrack(record, 'this host') ?? {

@@ -1,6 +1,6 @@
-/** Compares the Compose projects and the volumes of this host's services with those of their instances on all hosts. */
+/** Compares the Compose projects, ECS clusters and volumes of this host's services with those of their instances on all hosts. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { ConcurrencyLimiter, readServiceMeta } from '../../../base/lib/index.ts';
+import { ConcurrencyLimiter, ecsClusterOf, readServiceMeta } from '../../../base/lib/index.ts';
 import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
 import { calledNamesOf, type Finding, separateVolumeFindings, sharedNameFindings } from '../../../views/index.ts';
 
@@ -18,7 +18,7 @@ export async function findSharedNames(
 ): Promise<readonly Finding[]> {
   const comparable = services.filter(({ Meta }) => {
     const { project, volumes } = readServiceMeta(Meta);
-    return (project ?? volumes) !== undefined;
+    return (project ?? volumes ?? ecsClusterOf(Meta)) !== undefined;
   });
   // Only DNS labels are looked up, because another name from a label, such as `../x`, could select another endpoint.
   const names = [...new Set(comparable.flatMap(calledNamesOf))].filter((name) => /^[\w-]+$/.test(name));

@@ -52,7 +52,7 @@ export function snapshotOf(task: JsonObject, ownContainerId: string): TaskSnapsh
     if (containerId === undefined || (entry['Type'] ?? 'NORMAL') !== 'NORMAL') continue;
     containers.set(containerId, inspectOf(containerId, entry, task, arn));
   }
-  return { identity: { arn, id, ownContainerId, address }, containers };
+  return { identity: { arn, id, ownContainerId, address, zone: textOf(task['AvailabilityZone']) }, containers };
 }
 
 /**
@@ -80,6 +80,10 @@ function inspectOf(id: string, container: JsonObject, task: JsonObject, arn: str
       Image: textOf(container['Image']) ?? '',
       Labels: {
         ...stringValuesOf(labels),
+        ...stringValuesOf({
+          'com.amazonaws.ecs.cluster': task['Cluster'],
+          'com.amazonaws.ecs.task-definition-version': task['Revision'],
+        }),
         'com.amazonaws.ecs.task-arn': arn,
         'com.amazonaws.ecs.container-name': name,
         'com.amazonaws.ecs.task-definition-family': textOf(task['Family']) ?? '',

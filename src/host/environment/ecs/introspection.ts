@@ -1,8 +1,8 @@
 /** A client for the introspection API of the ECS agent on this host. */
 import type { Clock, EcsAgent, TaskAddress } from '../../../base/interfaces/index.ts';
 import { trimTrailing } from '../../../base/lib/index.ts';
-import { type HttpRequest, withProbeTimeout } from '../probe-dependencies.ts';
-import { addressOf, isObject, type JsonObject, objectsOf, parseObject, textOf } from './json-fields.ts';
+import { type HttpRequest, type ProbeDeps, withProbeTimeout } from '../probe-dependencies.ts';
+import { addressOf, type JsonObject, objectsOf, parseObject, textOf } from './json-fields.ts';
 import { TaskCache, type TaskStorage } from './task-cache.ts';
 
 const introspectionPort = 51_678;
@@ -12,8 +12,9 @@ const requestTimeoutMs = 1_000;
 interface IntrospectionDeps {
   readonly clock: Clock;
   readonly http: HttpRequest;
+  readonly readFile: ProbeDeps['readFile'];
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** The data directory, in which the addresses and port mappings of tasks are kept across restarts. */
+  /** The data directory, in which the addresses of tasks are kept across restarts. */
   readonly storage?: TaskStorage;
   /**
    * Returns the host's address. When Portolan runs in a container, it needs this address because it cannot reach the
@@ -24,24 +25,14 @@ interface IntrospectionDeps {
 
 export class EcsIntrospection implements EcsAgent {
   readonly #deps: IntrospectionDeps;
-  readonly #addresses: TaskCache<TaskAddress>;
-  readonly #mappedContainers: TaskCache<readonly string[]>;
+  readonly #addresses: TaskCache;
+  #zone: string | undefined;
   /** The URL that last gave a valid response. It is tried first. */
   #lastUrl: string | undefined;
 
   constructor(deps: IntrospectionDeps) {
     this.#deps = deps;
-    this.#addresses = new TaskCache(deps.storage, {
-      path: 'ecs-task-addresses.json',
-      what: 'addresses',
-      decode: (entry) =>
-        isObject(entry) ? addressOf([{ IPv4Addresses: entry['ipv4'], IPv6Addresses: entry['ipv6'] }]) : undefined,
-    });
-    this.#mappedContainers = new TaskCache<readonly string[]>(deps.storage, {
-      path: 'ecs-port-mappings.json',
-      what: 'port mappings',
-      decode: (entry) => (Array.isArray(entry) ? entry.flatMap((name) => textOf(name) ?? []) : undefined),
-    });
+    this.#addresses = new TaskCache(deps.storage);
   }
 
   /**
@@ -59,17 +50,13 @@ export class EcsIntrospection implements EcsAgent {
     return address;
   }
 
-  /** The list grows while ECS creates the task's containers, so the cache is used only if the request fails. */
-  async containersWithPortMappings(containerId: string, signal: AbortSignal): Promise<readonly string[] | undefined> {
-    const cached = await this.#mappedContainers.get(containerId);
-    const names = await this.#get(`/v1/tasks?dockerid=${containerId}`, signal, ({ Containers }) => {
-      if (!Array.isArray(Containers)) return undefined;
-      const mapped = objectsOf(Containers).filter(({ Ports }) => objectsOf(Ports).length > 0);
-      return mapped.flatMap(({ Name }) => textOf(Name) ?? []).sort();
-    }).catch(() => cached);
-    if (names !== undefined && names.join() !== (cached ?? []).join())
-      await this.#mappedContainers.set(containerId, names);
-    return names;
+  /** The API does not report the zone. The user data sets the variable, and a daemon task has the ECS agent's file. */
+  async zone(): Promise<string | undefined> {
+    const { variables } = this.#deps;
+    const [configured, path] = [variables['PORTOLAN_ECS_ZONE'], variables['ECS_CONTAINER_METADATA_FILE']];
+    if (configured || path === undefined) return textOf(configured);
+    this.#zone ??= textOf(parseObject((await this.#deps.readFile(path)) ?? '')?.['AvailabilityZone']);
+    return this.#zone;
   }
 
   stoppingContainers(signal: AbortSignal): Promise<ReadonlySet<string>> {

@@ -1,9 +1,10 @@
 /**
- * Caches a fact about ECS tasks by container ID. The cache is saved in the data directory, so that an agent that
+ * Caches the addresses of ECS tasks by container ID. The cache is saved in the data directory, so that an agent that
  * restarts while the ECS agent is down can still register the running tasks.
  */
-import type { FileStore, Logger } from '../../../base/interfaces/index.ts';
+import type { FileStore, Logger, TaskAddress } from '../../../base/interfaces/index.ts';
 import { BoundedMap, fieldsOf, StateFile } from '../../../base/lib/index.ts';
+import { addressOf, isObject } from './json-fields.ts';
 
 /** The maximum number of cached containers. The least recently used one is dropped first. */
 const entriesMax = 1_000;
@@ -13,32 +14,24 @@ export interface TaskStorage {
   readonly logger: Logger;
 }
 
-interface TaskFact<T> {
-  readonly path: string;
-  /** Names the fact in the log. */
-  readonly what: string;
-  readonly decode: (entry: unknown) => T | undefined;
-}
-
-export class TaskCache<T extends object> {
+export class TaskCache {
   readonly #file: StateFile<Readonly<Record<string, unknown>>> | undefined;
-  readonly #decode: TaskFact<T>['decode'];
-  #values: Promise<BoundedMap<T>> | undefined;
+  #values: Promise<BoundedMap<TaskAddress>> | undefined;
 
-  constructor(storage: TaskStorage | undefined, { path, what, decode }: TaskFact<T>) {
-    const consequence = `asking the ECS agent for the ${what} of tasks`;
-    this.#file = storage && new StateFile({ ...storage, path, consequence, decode: fieldsOf });
-    this.#decode = decode;
+  constructor(storage: TaskStorage | undefined) {
+    const consequence = 'asking the ECS agent for the addresses of tasks';
+    this.#file =
+      storage && new StateFile({ ...storage, path: 'ecs-task-addresses.json', consequence, decode: fieldsOf });
   }
 
-  async get(containerId: string): Promise<T | undefined> {
+  async get(containerId: string): Promise<TaskAddress | undefined> {
     const values = await (this.#values ??= this.#load());
     const value = values.get(containerId);
     if (value !== undefined) values.set(containerId, value);
     return value;
   }
 
-  async set(containerId: string, value: T): Promise<void> {
+  async set(containerId: string, value: TaskAddress): Promise<void> {
     const values = await (this.#values ??= this.#load());
     values.set(containerId, value);
     // A failed write must not prevent the registration. The value can be requested again after a restart.
@@ -46,11 +39,13 @@ export class TaskCache<T extends object> {
   }
 
   /** An unreadable file or an invalid entry counts as a cache miss. */
-  async #load(): Promise<BoundedMap<T>> {
+  async #load(): Promise<BoundedMap<TaskAddress>> {
     const stored = await this.#file?.read();
-    const values = new BoundedMap<T>({ entriesMax });
+    const values = new BoundedMap<TaskAddress>({ entriesMax });
     for (const [id, entry] of Object.entries(stored?.value ?? {})) {
-      const value = this.#decode(entry);
+      const value = isObject(entry)
+        ? addressOf([{ IPv4Addresses: entry['ipv4'], IPv6Addresses: entry['ipv6'] }])
+        : undefined;
       if (value !== undefined) values.set(id, value);
     }
     return values;

@@ -28,8 +28,6 @@ export interface ContainerFacts {
   readonly task?: TaskAddress;
   /** The other containers of its ECS task, without their state. They are read only for `name_from = "ecs-family"`. */
   readonly siblings?: readonly ContainerInspect[];
-  /** The names of the task's containers that have port mappings. They are read if Docker does not show the mappings. */
-  readonly containersWithPortMappings?: readonly string[];
   /** The subnets of the engine's bridge networks. They are read if a deployed container publishes a port on one address. */
   readonly bridgeSubnets?: readonly string[];
   /** The repository tags of the image. They are fetched if the container was started by image ID. */
@@ -67,6 +65,8 @@ export const swarmLabels = {
 export const ecsLabels = {
   task: 'com.amazonaws.ecs.task-arn',
   family: 'com.amazonaws.ecs.task-definition-family',
+  revision: 'com.amazonaws.ecs.task-definition-version',
+  cluster: 'com.amazonaws.ecs.cluster',
   container: 'com.amazonaws.ecs.container-name',
 } as const;
 
@@ -89,6 +89,10 @@ export function containerName(inspect: ContainerInspect): string {
 
 export function labelsOf(inspect: ContainerInspect): Readonly<Record<string, string>> {
   return inspect.Config?.Labels ?? {};
+}
+
+export function isInEcsTask(inspect: ContainerInspect): boolean {
+  return ecsLabels.task in labelsOf(inspect);
 }
 
 /** Returns `bridge` if the mode is `default` or empty. */

@@ -30,6 +30,8 @@ export interface EngineIdentity {
   readonly apiPort?: number | undefined;
   /** The address of the agent's ECS task. It is set only if the containers come from that task's metadata. */
   readonly taskAddress?: TaskAddress;
+  /** The Availability Zone of the engine's ECS tasks. */
+  readonly ecsZone?: string | undefined;
 }
 
 export interface ContainerReader {

@@ -23,14 +23,7 @@ import { portOriginOf } from '../mapping/ports/derived-ports.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
-import {
-  composeLabels,
-  type ContainerFacts,
-  ecsLabels,
-  labelsOf,
-  networkModeOf,
-  networkOwnerOf,
-} from './container-facts.ts';
+import { composeLabels, type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from './container-facts.ts';
 import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
 import { withRestoredHealth } from './inferred-state.ts';
 import { SwarmServices } from './swarm-services.ts';
@@ -97,8 +90,15 @@ export class EngineInspector {
   async identify(signal: AbortSignal = this.#stopping): Promise<EngineIdentity> {
     const task = await this.#engine.ecsTask?.(signal);
     if (task !== undefined) {
-      const { arn, id, ownContainerId, address } = task;
-      return { id: this.#options.engineId || arn, name: id, podman: false, ownContainerId, taskAddress: address };
+      const { arn, id, ownContainerId, address, zone } = task;
+      return {
+        id: this.#options.engineId || arn,
+        name: id,
+        podman: false,
+        ownContainerId,
+        taskAddress: address,
+        ecsZone: zone,
+      };
     }
     const [info, version] = await Promise.all([
       unlessDenied(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
@@ -110,6 +110,7 @@ export class EngineInspector {
     const known = stableEngineId(info, podman) ?? `${name || this.#options.hostname}:${this.endpoint}`;
     this.#ownContainerId ??= await unlessDenied(findOwnContainer(this, this.#options));
     const own = this.#ownContainerId === undefined ? undefined : await unlessDenied(this.inspect(this.#ownContainerId));
+    const remoteAddress = await this.#remoteAddress();
     return {
       id: this.#options.engineId === '' ? known : this.#options.engineId,
       name,
@@ -118,7 +119,8 @@ export class EngineInspector {
       ...(isRootless(info) && { isRootless: true }),
       ownContainerId: this.#ownContainerId,
       ...(own && { ownNetworks: networkNamesOf(own) }),
-      remoteAddress: await this.#remoteAddress(),
+      remoteAddress,
+      ecsZone: remoteAddress === undefined ? await this.#ecsAgent?.zone() : undefined,
       apiPort: Number(/^(?:tcp|https?):\/\/[^/]*:(\d+)(?:\/|$)/.exec(this.endpoint)?.[1]) || undefined,
     };
   }
@@ -206,10 +208,6 @@ export class EngineInspector {
     const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
     const task = isAwsvpcPause(owner) ? await this.#ecsAgent?.taskAddress(inspect.Id, this.#stopping) : undefined;
     const siblings = this.#options.nameFrom.includes('ecs-family') ? await this.#taskSiblings.of(inspect) : [];
-    const mapped =
-      task !== undefined || networkModeOf(inspect) === 'host'
-        ? await this.#containersWithPortMappings(inspect)
-        : undefined;
     const bridgeSubnets = needsBridgeSubnets(inspect) ? await this.#bridgeSubnets() : undefined;
     return {
       inspect,
@@ -220,18 +218,10 @@ export class EngineInspector {
       ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
       ...(task === undefined ? {} : { task }),
       ...(siblings.length === 0 ? {} : { siblings }),
-      ...(mapped === undefined ? {} : { containersWithPortMappings: mapped }),
       ...(bridgeSubnets === undefined ? {} : { bridgeSubnets }),
       ...(imageTags === undefined ? {} : { imageTags }),
       ...(note === undefined ? {} : { note }),
     };
-  }
-
-  async #containersWithPortMappings(inspect: ContainerInspect): Promise<readonly string[] | undefined> {
-    const usesFamily = this.#options.nameFrom.includes('ecs-family') && ecsLabels.task in labelsOf(inspect);
-    // A task sidecar has no ECS agent to ask.
-    if (!usesFamily || this.#engine.ecsTask !== undefined) return undefined;
-    return await this.#ecsAgent?.containersWithPortMappings(inspect.Id, this.#stopping);
   }
 
   async #bridgeSubnets(): Promise<readonly string[] | undefined> {

@@ -6,6 +6,7 @@ import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { type ContainerFacts, ecsLabels, labelsOf } from '../engine/container-facts.ts';
 import type { Settings } from '../option-validation.ts';
 import { registersGivenName, type TaskContainer, taskContainerOf } from './ecs-task-container.ts';
+import { type ContainerPort, parsePortList } from './ports/container-port.ts';
 import { isPauseOf } from './ports/unpublished-reasons.ts';
 
 export interface DefaultName {
@@ -13,17 +14,33 @@ export interface DefaultName {
   readonly because: string;
   /** The task's family, if it is an alias of this name. */
   readonly familyAlias?: string;
+  /** The task's family, if the name has a port suffix although the task definition has only this port. */
+  readonly optionalAlias?: string;
   readonly warning?: string;
 }
 
 /**
  * Returns the default service name of an ECS container, which is the task definition's family in lower case. If several
  * containers use the default name, each is `<family>-<container>`, and the family is an alias of the main one.
- * @param hasSuffix Whether the name gets a port as its suffix, so that it cannot equal the family.
+ * @param suffixPort The port that the name gets as its suffix, so that it cannot equal the family.
  */
-export function ecsFamilyName(facts: ContainerFacts, settings: Settings, hasSuffix: boolean): DefaultName | undefined {
+export function ecsFamilyName(
+  facts: ContainerFacts,
+  settings: Settings,
+  suffixPort: ContainerPort | undefined,
+): DefaultName | undefined {
   const family = labelsOf(facts.inspect)[ecsLabels.family]?.toLowerCase();
   if (!family) return undefined;
+  const chosen = nameInTask(family, facts, settings, suffixPort !== undefined);
+  const isMain = (chosen.familyAlias ?? chosen.name) === family;
+  if (!isMain || suffixPort === undefined || settings.naming === 'always') return chosen;
+  const own = taskContainerOf(facts.inspect, settings);
+  if (onlyRequestedPort(own, facts)?.text !== suffixPort.text) return chosen;
+  const isTaken = own.givenNames.includes(family) || isFamilyTaken(family, facts, settings);
+  return isTaken ? chosen : { ...chosen, optionalAlias: family };
+}
+
+function nameInTask(family: string, facts: ContainerFacts, settings: Settings, hasSuffix: boolean): DefaultName {
   const own = taskContainerOf(facts.inspect, settings);
   const plain = { name: family, because: 'family of the ECS task definition' };
   if (own.name === '') return plain;
@@ -40,15 +57,10 @@ export function ecsFamilyName(facts: ContainerFacts, settings: Settings, hasSuff
   if (own.isFireLens || (own.resemblesLogRouter && (!requestsPort || unnamed.length > 0))) {
     return qualified('it is a log router');
   }
-  const pending = facts.containersWithPortMappings?.find((name) => !others.some((other) => other.name === name));
   if (labelled.length > 0 && (!hasSuffix || unnamed.length > 0)) {
     const name = qualified(`a label gives the family's name to the container ${labelled[0]!.name}`);
-    const isMain = unnamed.length === 0 && (requestsPort || pending === undefined);
-    const takesFamily = (each: TaskContainer): boolean =>
-      registersGivenName(each, family, publisherOf(each, facts), settings);
-    return isMain && !labelled.some(takesFamily) ? { ...name, familyAlias: family } : name;
+    return unnamed.length === 0 && !isFamilyTaken(family, facts, settings) ? { ...name, familyAlias: family } : name;
   }
-  if (!requestsPort && pending !== undefined) return qualified(`the container ${pending} has port mappings`);
   if (unnamed.length === 0) return plain;
 
   const shared = qualified('several containers of the task register without SERVICE_NAME');
@@ -62,6 +74,24 @@ export function ecsFamilyName(facts: ContainerFacts, settings: Settings, hasSuff
     ...shared,
     warning: `no container of this task is named "${family}", because several have ports (${names.join(', ')}); set SERVICE_ALIAS=${family} in the dockerLabels of the main one`,
   };
+}
+
+/** Returns whether a label of another container registers exactly the family's name. */
+function isFamilyTaken(family: string, facts: ContainerFacts, settings: Settings): boolean {
+  return (facts.siblings ?? [])
+    .map((each) => taskContainerOf(each, settings))
+    .some(
+      (each) =>
+        each.givenNames.includes(family) && registersGivenName(each, family, publisherOf(each, facts), settings),
+    );
+}
+
+/** Docker has no port mappings of an awsvpc task, so `SERVICE_PORT` takes their place. */
+function onlyRequestedPort(container: TaskContainer, facts: ContainerFacts): ContainerPort | undefined {
+  const mapped = Object.keys(publisherOf(container, facts).HostConfig?.PortBindings ?? {});
+  const declared = container.variables.for(undefined).nonEmpty('port')?.value.split(',') ?? [];
+  const [first, second] = parsePortList(mapped.length > 0 ? mapped : declared, 2);
+  return second === undefined ? first : undefined;
 }
 
 /** Prefers what the task definition says to what an image exposes. */
@@ -85,5 +115,5 @@ function publisherOf({ inspect }: TaskContainer, { siblings = [] }: ContainerFac
 
 function hasPortMappings(container: TaskContainer, facts: ContainerFacts): boolean {
   const bindings = publisherOf(container, facts).HostConfig?.PortBindings ?? {};
-  return facts.containersWithPortMappings?.includes(container.name) === true || Object.keys(bindings).length > 0;
+  return Object.keys(bindings).length > 0;
 }

@@ -280,8 +280,8 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean, has
     meant: true,
   });
   if (labelsOf(inspect)[ecsLabels.task] !== undefined) {
-    // Docker does not report the port mappings of an ECS task in awsvpc or host network mode, so the container needs a
-    // `SERVICE_PORT` label. The same advice applies with `-internal`.
+    // Neither Docker nor the task metadata has the port mappings of an awsvpc task, which a sidecar sees as the host
+    // network. `SERVICE_PORT` also suffices on the real host network and with `-internal`.
     if (internal || isAwsvpcPause(owner) || networkModeOf(inspect) === 'host') {
       const hint = "set SERVICE_PORT to the port it listens on, in the container's dockerLabels in the task definition";
       return {

@@ -76,6 +76,17 @@ export function buildMeta(
   return { meta: { ...meta, ...own }, notes };
 }
 
+/** Adds the pairs that fit and whose keys are unused. The others get no note, because the user has not asked for them. */
+export function withOptionalPairs(
+  meta: Readonly<Record<string, string>>,
+  pairs: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const added = Object.entries(pairs)
+    .filter(([key, value]) => !Object.hasOwn(meta, key) && Buffer.byteLength(value) <= valueBytesMax)
+    .slice(0, pairsMax - Object.keys(meta).length);
+  return { ...meta, ...Object.fromEntries(added) };
+}
+
 /** Returns the longest prefix of `text` that has at most `bytes` bytes in UTF-8. */
 export function truncateToBytes(text: string, bytes: number): string {
   if (Buffer.byteLength(text) <= bytes) return text;

@@ -29,6 +29,8 @@ export interface ChosenName {
   readonly because: string;
   /** The family of the container's ECS task with the port suffix, if it is an alias of the name. */
   readonly familyAlias: string | undefined;
+  /** That family without the port suffix, if it is an alias too. */
+  readonly optionalAlias?: string | undefined;
   readonly warning: string | undefined;
 }
 
@@ -40,7 +42,7 @@ const nameLabels = {
 } as const;
 
 /** Returns the name that is used if no variable sets one. */
-function defaultName(facts: ContainerFacts, settings: Settings, hasSuffix: boolean): DefaultName {
+function defaultName(facts: ContainerFacts, settings: Settings, suffixPort: Candidate | undefined): DefaultName {
   const labels = labelsOf(facts.inspect);
   for (const source of settings.nameFrom) {
     if (source === 'image') return imageName(facts);
@@ -51,7 +53,7 @@ function defaultName(facts: ContainerFacts, settings: Settings, hasSuffix: boole
       return { name: `${project}-${service}`, because: `label ${composeLabels.project} and ${composeLabels.service}` };
     }
     if (source === 'ecs-family') {
-      const chosen = ecsFamilyName(facts, settings, hasSuffix);
+      const chosen = ecsFamilyName(facts, settings, suffixPort);
       if (chosen === undefined) continue;
       return chosen;
     }
@@ -125,11 +127,11 @@ export function namesFor(
     .map((name) => name.trim())
     .filter((name) => name !== '');
   const inProject = projectName(facts, applied);
-  const fallback: DefaultName = inProject ?? defaultName(facts, settings, hasSuffix);
+  const fallback: DefaultName = inProject ?? defaultName(facts, settings, hasSuffix ? candidate : undefined);
   const isDefault = given === undefined || given.length === 0;
   const names = isDefault ? [fallback.name] : [...new Set(given)];
   const [shortName, lostShortName] = isDefault ? [inProject?.shortName] : [undefined, inProject?.shortName];
-  const { familyAlias, warning }: Partial<DefaultName> = isDefault ? fallback : {};
+  const { familyAlias, optionalAlias, warning }: Partial<DefaultName> = isDefault ? fallback : {};
   const because = variable?.source ?? `${fallback.because}${lacksServiceLabels(facts) ? workerHint : ''}`;
   if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
     return { names, suffix: '', shortName, lostShortName, because, familyAlias, warning };
@@ -140,6 +142,7 @@ export function namesFor(
     shortName,
     lostShortName,
     familyAlias: familyAlias && `${familyAlias}-${candidate.port}`,
+    optionalAlias,
     warning,
     because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };

@@ -2,6 +2,7 @@
  * Collects the services of one container. It chooses the name, ID and address of each endpoint, records each decision
  * with its reason, and enforces the container's limits.
  */
+import { optionalAliasSuffix } from '../../../base/lib/index.ts';
 import { consulServiceId, consulServiceName, serviceNameDnsProblem } from '../../../base/model/index.ts';
 import type { ContainerFacts } from '../engine/container-facts.ts';
 import { ContainerTemplates } from '../labels/container-templates.ts';
@@ -184,6 +185,7 @@ export class ServiceBuilder {
         decisions,
         aliasOf: alias?.of,
         isFamilyAlias: name === chosen.familyAlias,
+        isOptionalAlias: name === chosen.optionalAlias,
       });
     };
     const alias = applied.nonEmpty('alias');
@@ -202,14 +204,16 @@ export class ServiceBuilder {
       else push(name, `${id.id}:${name}`, `${portKey}#${name}`, { of: id.id, because: alias!.source, suffix });
       yield;
     }
-    const { familyAlias } = chosen;
-    if (familyAlias === undefined || names.includes(familyAlias) || !this.#builtIds.has(id.id)) return;
-    const because = 'family of the ECS task definition, whose main container this is';
-    push(familyAlias, `${id.id}:${familyAlias}`, `${portKey}#${familyAlias}`, {
-      of: id.id,
-      because,
-      suffix: chosen.suffix,
-    });
+    if (!this.#builtIds.has(id.id)) return;
+    const { familyAlias, optionalAlias } = chosen;
+    const ofFamily = { of: id.id, because: 'family of the ECS task definition, whose main container this is' };
+    if (familyAlias !== undefined && !names.includes(familyAlias)) {
+      push(familyAlias, `${id.id}:${familyAlias}`, `${portKey}#${familyAlias}`, { ...ofFamily, suffix: chosen.suffix });
+    }
+    if (optionalAlias !== undefined) {
+      const key = `${portKey}#${optionalAlias}${optionalAliasSuffix}`;
+      push(optionalAlias, `${id.id}:${optionalAlias}`, key, { ...ofFamily, suffix: '' });
+    }
   }
 
   #nameSettings(

@@ -1,6 +1,6 @@
 /** Applies a container's mapping to the backend. It decides which container may write each service ID. */
 import type { Clock, Logger } from '../../../base/interfaces/index.ts';
-import { pacer } from '../../../base/lib/index.ts';
+import { messageOf, pacer, readServiceMeta } from '../../../base/lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { shortId } from '../engine/container-facts.ts';
 import type { DesiredService } from '../mapping/desired-service.ts';
@@ -139,7 +139,10 @@ export class ContainerServices {
         wanted.delete(service.id);
       } catch (error) {
         if (error instanceof BackendUnavailableError) throw error;
-        failure ??= error as Error;
+        const { name, meta } = service.definition;
+        if (readServiceMeta(meta).isOptionalAlias && /permission denied/i.test(messageOf(error))) {
+          found.push(`the alias ${name} is not registered; to use it, grant service:write on "${name}" to the token`);
+        } else failure ??= error as Error;
       }
     }
     const blocked = mapping.services.filter((each) => !wanted.has(each.id) && this.#isDefaultId(record, each));

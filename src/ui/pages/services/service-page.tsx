@@ -8,6 +8,7 @@ import {
   containerOfInstance,
   degradedByCalls,
   deployedServicesOf,
+  describeRevisions,
   failedCallsText,
   findingsOf,
   shortImage,
@@ -21,6 +22,7 @@ import {
   isDiscoverable,
   privatePortText,
   reportedChangeMs,
+  revisionOf,
 } from '../../../views/index.ts';
 import { Empty, Loading } from '../../components/data-states.tsx';
 import { age, clock, now } from '../../components/live-time.ts';
@@ -139,6 +141,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
       }))
       .sort((a, b) => bySeverity(a.health.state, b.health.state));
   }, [data, reports]);
+  const revisions = useMemo(() => describeRevisions(data), [data]);
   const tags = [...new Set(data.flatMap((each) => each.Service.Tags ?? []))].sort();
   return (
     <div class="split">
@@ -148,6 +151,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
           <Summary name={name} instances={instances} />
           <p class="facts">
             <span>{describeSources(data)}</span>
+            {revisions !== '' && <span>{revisions}</span>}
           </p>
         </div>
         <Causes data={data} reports={reports} />
@@ -226,13 +230,15 @@ function DnsRecords({ available }: { readonly available: readonly Instance[] }):
   );
 }
 
+const placementOf = ({ Node, Service }: Instance): string => `${revisionOf(Service)} on ${Node.Node}`.trimStart();
+
 function InstanceTable({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
   return (
     <HeldTable
       kind="service-instances two-lines"
       label="Instances, sorted by health"
       head={namedCells('Instance', 'Health', 'Address', 'Image and tags')}
-      namesOf={({ Node, Service }) => [instanceName(Service), `on ${Node.Node}`]}
+      namesOf={(each) => [instanceName(each.Service), placementOf(each)]}
       items={instances}
       keyOf={(each) => JSON.stringify([each.Node.Node, each.Service.ID])}
     >
@@ -257,7 +263,7 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
           {instanceName(service)}
         </a>
       }
-      note={`on ${node.Node}`}
+      note={placementOf(row.item)}
       health={hasFailed ? { ...health, line: `${health.line} (since ${clock(since)})` } : health}
       detail={since === undefined ? '' : age(since)}
       third={<DirectAddress address={hostPort(addressOf(row.item), service.Port)} meta={service.Meta} />}

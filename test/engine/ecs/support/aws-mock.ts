@@ -47,6 +47,7 @@ export class AwsMock {
       'local-ipv4': address,
       'instance-id': id,
       'placement/region': region,
+      'placement/availability-zone': `${region}a`,
       'iam/security-credentials/': 'role',
       'iam/security-credentials/role': roleCredentials,
     }[url.replace('/latest/meta-data/', '')];

@@ -7,7 +7,7 @@ import type { InstanceRecord } from './aws-mock.ts';
 import { EcsAgentMock } from './ecs-agent-mock.ts';
 import { InstanceSystem } from './instance-system.ts';
 import { buffered, type Closable, serveHttp } from './namespace-sockets.ts';
-import { registryHost } from './registry-mock.ts';
+import { registryHost, registryPassword } from './registry-mock.ts';
 import { taskEndpointAddress } from './task-container.ts';
 import { servicesAddress, type Vpc } from './vpc.ts';
 
@@ -22,6 +22,7 @@ export class ContainerInstance {
   readonly #record: InstanceRecord;
   readonly #system: InstanceSystem;
   readonly #sockets: Closable[] = [];
+  #isFargate = false;
 
   static async launch(vpc: Vpc, stack: Stack): Promise<ContainerInstance> {
     const system = await InstanceSystem.start();
@@ -67,7 +68,18 @@ export class ContainerInstance {
   }
 
   get isEcsStarted(): boolean {
-    return this.#system.isEcsStarted;
+    return this.#isFargate || this.#system.isEcsStarted;
+  }
+
+  /** Starts ECS without the user data, so that the instance can run one awsvpc task at a time, as Fargate does. */
+  bootAsFargate(): void {
+    this.#isFargate = true;
+  }
+
+  /** Pulls an image with the credentials that a task's execution role would provide. */
+  async pull(image: string): Promise<void> {
+    await this.exec('sh', '-c', `echo ${registryPassword} | docker login -u AWS --password-stdin ${registryHost}`);
+    await this.exec('docker', 'pull', image);
   }
 
   willRepeatSetup(): Promise<boolean> {

@@ -5,8 +5,20 @@
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
+import type { ContainerInspect } from '../../../../src/base/interfaces/index.ts';
 import { accountId, region } from '../../../helpers/cloudformation.ts';
 import type { TestEngine } from '../../../helpers/engine/dockerd.ts';
+import {
+  containerMetadataOf,
+  dockerNameOf,
+  introspectionOf,
+  metadataDirectoryOf,
+  taskMetadataOf,
+  type TaskState,
+  unknownTask,
+  zone,
+} from '../../../helpers/mocks/ecs-documents.ts';
+import { pollCommand } from '../../support/poll-command.ts';
 import { type InstanceRecord, roleCredentials } from './aws-mock.ts';
 import { type InstanceSystem, openFilesMax } from './instance-system.ts';
 import type { MockResponse } from './namespace-sockets.ts';
@@ -14,8 +26,8 @@ import {
   type ContainerDefinition,
   createRequestOf,
   credentialsPath,
+  identityOf,
   metadataFileName,
-  revision,
   type TaskDefinition,
 } from './task-container.ts';
 
@@ -25,7 +37,7 @@ interface TaskContainer {
   readonly endpointId: string;
   /** The host port of each published port, such as `80/tcp`. It is empty until the container has started. */
   readonly hostPorts: Map<string, number>;
-  networks: readonly object[];
+  inspect: ContainerInspect;
 }
 
 export interface Task {
@@ -37,6 +49,8 @@ export interface Task {
   knownStatus: 'PENDING' | 'RUNNING' | 'STOPPED';
 }
 
+/** How long a container may take to become healthy on a busy machine, in ms. */
+const healthyTimeoutMs = 240_000;
 const defaultStopTimeoutS = 30;
 /** The start of `net.ipv4.ip_local_port_range`, which the ECS agent uses by default. */
 const firstDynamicPort = 32_768;
@@ -92,15 +106,20 @@ export class EcsAgentMock {
 
   async #runContainer(task: Task, definition: ContainerDefinition, cgroupParent: string): Promise<void> {
     const { api } = this.#engine;
-    const { family } = task.definition;
+    for (const { containerName, condition } of definition.dependsOn ?? []) {
+      if (condition === 'HEALTHY') await this.waitUntilHealthy(task, containerName);
+    }
+    const identity = identityOf(task.definition, this.#cluster, task.arn);
+    const { family, revision } = identity;
     const endpointId = randomUUID();
-    const metadataDirectory = `/run/ecs/metadata/${endpointId}`;
+    const metadataDirectory = metadataDirectoryOf(identity, definition.name);
     const initial = {
       Cluster: this.#cluster,
       TaskARN: task.arn,
       TaskDefinitionFamily: family,
       TaskDefinitionRevision: revision,
       ContainerName: definition.name,
+      AvailabilityZone: zone,
       HostPrivateIPv4Address: this.#address,
     };
     await this.#writeMetadata(metadataDirectory, { ...initial, MetadataFileStatus: 'INITIAL' });
@@ -119,12 +138,18 @@ export class EcsAgentMock {
         return this.#nextPort++;
       },
     });
-    const name = definition.name.replaceAll(/[^A-Za-z0-9-]/g, '');
-    const dockerName = `ecs-${family}-${revision}-${name}-${randomBytes(10).toString('hex')}`;
+    const dockerName = dockerNameOf(identity, definition.name);
     const id = await api.createNamed(dockerName, request);
-    const container: TaskContainer = { id, dockerName, endpointId, hostPorts: new Map(), networks: [] };
+    const container: TaskContainer = {
+      id,
+      dockerName,
+      endpointId,
+      hostPorts: new Map(),
+      inspect: await this.#inspect(id),
+    };
     task.containers.set(definition.name, container);
     await api.start(id);
+    container.inspect = await this.#inspect(id);
 
     const { Ports, Networks } = (await api.inspect(id)).NetworkSettings;
     const PortMappings = Object.entries(Ports ?? {}).flatMap(([port, bindings]) =>
@@ -134,7 +159,7 @@ export class EcsAgentMock {
       }),
     );
     for (const each of PortMappings) container.hostPorts.set(`${each.ContainerPort}/${each.Protocol}`, each.HostPort);
-    container.networks = Object.entries(Networks).map(([NetworkMode, { IPAddress }]) => ({
+    const networks = Object.entries(Networks).map(([NetworkMode, { IPAddress }]) => ({
       NetworkMode,
       IPv4Addresses: [IPAddress],
     }));
@@ -144,9 +169,20 @@ export class EcsAgentMock {
       DockerContainerName: `/${dockerName}`,
       ImageName: definition.image,
       PortMappings,
-      Networks: container.networks,
+      Networks: networks,
       MetadataFileStatus: 'READY',
     });
+  }
+
+  async #inspect(id: string): Promise<ContainerInspect> {
+    return (await this.#engine.api.inspect(id)) as ContainerInspect;
+  }
+
+  /** Waits until a container passes its `healthCheck`, as ECS does before it stops an old task. */
+  async waitUntilHealthy(task: Task, name: string): Promise<void> {
+    const { id, dockerName } = task.containers.get(name)!;
+    const isHealthy = async (): Promise<boolean> => (await this.#inspect(id)).State?.Health?.Status === 'healthy';
+    await pollCommand(`${dockerName} to be healthy`, isHealthy, healthyTimeoutMs);
   }
 
   /** The ECS agent skips a port on which it cannot listen. It does not know which ports a firewall rule translates. */
@@ -191,41 +227,34 @@ export class EcsAgentMock {
     }
     const id = searchParams.get('dockerid');
     if (pathname === '/v1/tasks' && id === null) {
-      return [200, JSON.stringify({ Tasks: this.#tasks.map(introspectionOf) })];
+      return [200, JSON.stringify({ Tasks: this.#tasks.map((task) => introspectionOf(this.#stateOf(task))) })];
     }
-    const [, endpointId] = /^\/v[34]\/([^/]+)\/task$/.exec(pathname) ?? [];
-    const task = this.#tasks.find(({ containers }) =>
-      [...containers.values()].some((each) => each.id === id || each.endpointId === endpointId),
-    );
-    if (task === undefined) return [404, ''];
-    return [200, JSON.stringify(endpointId === undefined ? introspectionOf(task) : this.#taskMetadataOf(task))];
+    const [, endpointId, ofTask] = /^\/v[34]\/([^/]+)(\/task)?$/.exec(pathname) ?? [];
+    const requestedIn = ({ containers }: Task): TaskContainer | undefined =>
+      [...containers.values()].find((each) => each.id === id || each.endpointId === endpointId);
+    const task = this.#tasks.find(requestedIn);
+    if (task === undefined) return [404, JSON.stringify(unknownTask)];
+    const state = this.#stateOf(task);
+    if (endpointId === undefined) return [200, JSON.stringify(introspectionOf(state))];
+    // The ECS agent responds from memory, so the next response has the result. The requests fail if Docker has stopped.
+    this.#refresh(task).catch(() => undefined);
+    return [
+      200,
+      JSON.stringify(ofTask ? taskMetadataOf(state) : containerMetadataOf(requestedIn(task)!.inspect, state)),
+    ];
   }
 
-  #taskMetadataOf(task: Task): object {
-    const { Arn, Version, Containers, ...common } = introspectionOf(task);
+  async #refresh({ containers }: Task): Promise<void> {
+    for (const container of containers.values()) container.inspect = await this.#inspect(container.id);
+  }
+
+  #stateOf({ arn, definition, containers, desiredStatus, knownStatus }: Task): TaskState {
     return {
-      ...common,
-      Cluster: this.#cluster,
-      TaskARN: Arn,
-      Revision: Version,
-      LaunchType: 'EC2',
-      Containers: Containers.map((each) => ({
-        ...each,
-        Type: 'NORMAL',
-        Networks: task.containers.get(each.Name)!.networks,
-      })),
+      ...identityOf(definition, this.#cluster, arn),
+      desiredStatus,
+      knownStatus,
+      address: definition.networkMode === 'awsvpc' ? this.#address : undefined,
+      containers: [...containers.values()].map(({ inspect }) => inspect),
     };
   }
-}
-
-/** The introspection API lists networks only for `awsvpc` tasks, which the mock does not run. */
-function introspectionOf({ arn, definition, containers, desiredStatus, knownStatus }: Task) {
-  return {
-    Arn: arn,
-    DesiredStatus: desiredStatus,
-    KnownStatus: knownStatus,
-    Family: definition.family,
-    Version: revision,
-    Containers: [...containers].map(([Name, { id, dockerName }]) => ({ DockerId: id, DockerName: dockerName, Name })),
-  };
 }

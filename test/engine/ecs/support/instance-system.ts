@@ -1,7 +1,7 @@
 /**
- * Provides the operating system of a simulated container instance. It is a mount namespace with a private `/etc` and
- * `/run`, which the instance's Docker engine shares. The user data can therefore write to the real paths without
- * changing the machine.
+ * Provides the operating system of a simulated container instance. It is a mount namespace with a private `/etc`, `/run`
+ * and `/var/lib`, which the instance's Docker engine shares. The user data and the ECS agent's mock can therefore write
+ * to the real paths without changing the machine.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,7 +21,8 @@ const setupUnit = 'portolan-setup.service';
  */
 const setup = `
 mount -t tmpfs tmpfs /run
-mkdir /run/etc-changes /run/etc-work
+mkdir /run/etc-changes /run/etc-work /run/lib-changes /run/lib-work
+mount -t overlay overlay -o lowerdir=/var/lib,upperdir=/run/lib-changes,workdir=/run/lib-work /var/lib
 mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc-changes,workdir=/run/etc-work /etc
 rm -rf /etc/resolv.conf /etc/hosts /etc/portolan /etc/ecs /etc/docker
 mkdir /etc/ecs

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { region } from '../../../helpers/cloudformation.ts';
 import { repository } from '../../../helpers/engine/images/base-images.ts';
+import { ecsLabelsOf, type TaskIdentity } from '../../../helpers/mocks/ecs-documents.ts';
 
 export interface ContainerDefinition {
   readonly name: string;
@@ -32,7 +33,7 @@ export interface ContainerDefinition {
   readonly memory?: number;
   readonly ulimits?: readonly { readonly name: string; readonly softLimit: number; readonly hardLimit: number }[];
   readonly stopTimeout?: number;
-  readonly dependsOn?: readonly { readonly containerName: string }[];
+  readonly dependsOn?: readonly { readonly containerName: string; readonly condition?: string }[];
   readonly dnsServers?: readonly string[];
   readonly dockerLabels?: Readonly<Record<string, string>>;
   readonly environment?: readonly { readonly name: string; readonly value: string }[];
@@ -51,11 +52,13 @@ export interface ContainerDefinition {
 
 export interface TaskDefinition {
   readonly family: string;
+  /** ECS assigns it at the registration. The default is 1. */
+  readonly revision?: number;
   readonly networkMode: string;
   readonly taskRoleArn?: string;
   /** The containers are started in this order, so each must follow those that it depends on. */
   readonly containerDefinitions: readonly ContainerDefinition[];
-  readonly volumes?: readonly { readonly name: string; readonly host: { readonly sourcePath: string } }[];
+  readonly volumes?: readonly { readonly name: string; readonly host?: { readonly sourcePath: string } }[];
 }
 
 /** What the ECS agent adds to the definition of one container. */
@@ -78,7 +81,6 @@ export interface Placement {
 export const taskEndpointAddress = '169.254.170.2';
 export const credentialsPath = '/v2/credentials/7e6d';
 export const metadataFileName = 'ecs-container-metadata.json';
-export const revision = '1';
 const nsPerSecond = 1e9;
 
 /** Reads a shipped task definition, after replacing texts in it. */
@@ -91,11 +93,20 @@ export async function shippedDefinition(
   return JSON.parse(text) as TaskDefinition;
 }
 
+export const identityOf = ({ family, revision = 1 }: TaskDefinition, cluster: string, arn: string): TaskIdentity => ({
+  arn,
+  cluster,
+  family,
+  revision: String(revision),
+});
+
 /** Returns the body of `POST /containers/create`. */
 export function createRequestOf(task: TaskDefinition, container: ContainerDefinition, placement: Placement): object {
   const { healthCheck: check, linuxParameters } = container;
+  // An awsvpc task gets a simulated instance to itself, as on Fargate, so its network interface is the host's.
+  const isAwsvpc = task.networkMode === 'awsvpc';
   // Docker gets a number for a dynamic port too, so it cannot tell it from a fixed one.
-  const ports = (container.portMappings ?? []).map(
+  const ports = (isAwsvpc ? [] : (container.portMappings ?? [])).map(
     ({ containerPort, hostPort, protocol = 'tcp' }) =>
       [
         `${containerPort}/${protocol}`,
@@ -111,11 +122,7 @@ export function createRequestOf(task: TaskDefinition, container: ContainerDefini
     ExposedPorts: Object.fromEntries(ports.map(([port]) => [port, {}])),
     Labels: {
       ...container.dockerLabels,
-      'com.amazonaws.ecs.cluster': placement.cluster,
-      'com.amazonaws.ecs.container-name': container.name,
-      'com.amazonaws.ecs.task-arn': placement.taskArn,
-      'com.amazonaws.ecs.task-definition-family': task.family,
-      'com.amazonaws.ecs.task-definition-version': revision,
+      ...ecsLabelsOf(identityOf(task, placement.cluster, placement.taskArn), container.name),
     },
     Healthcheck: check && {
       Test: check.command,
@@ -125,7 +132,7 @@ export function createRequestOf(task: TaskDefinition, container: ContainerDefini
       StartPeriod: (check.startPeriod ?? 0) * nsPerSecond,
     },
     HostConfig: {
-      NetworkMode: task.networkMode,
+      NetworkMode: isAwsvpc ? 'host' : task.networkMode,
       PortBindings: Object.fromEntries(ports),
       Binds: bindsOf(task, container, placement),
       Dns: container.dnsServers,
@@ -168,7 +175,8 @@ function variablesOf(task: TaskDefinition, container: ContainerDefinition, place
 
 function bindsOf(task: TaskDefinition, container: ContainerDefinition, placement: Placement): string[] {
   const binds = (container.mountPoints ?? []).map(({ sourceVolume, containerPath, readOnly }) => {
-    const source = task.volumes!.find(({ name }) => name === sourceVolume)!.host.sourcePath;
+    const { host } = task.volumes!.find(({ name }) => name === sourceVolume)!;
+    const source = host?.sourcePath ?? `ecs-${task.family}-${sourceVolume}-${placement.taskArn.slice(-20)}`;
     return `${source}:${containerPath}${readOnly === true ? ':ro' : ''}`;
   });
   const { metadataDirectory } = placement;

@@ -277,6 +277,13 @@ describe('a failed lookup', () => {
       /The agent at 172\.17\.0\.1 does resolve it\. The container has no dns setting\.\n.*"--dns 172\.17\.0\.1"/,
     ],
     [
+      'an ECS task without dnsServers',
+      web,
+      { caller: container('ecs-shop-1-web-90a7e383f692b58d7700', { Dns: [] }) },
+      'caller_resolver',
+      /\nPut 172\.17\.0\.1 first in the container's dnsServers.* new revision of the task definition\./,
+    ],
+    [
       'a caller on an internal network',
       web,
       { networks: { apps: { Internal: true } }, callerSystem: { resolve: silent } },

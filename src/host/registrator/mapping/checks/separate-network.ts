@@ -1,6 +1,6 @@
 /** Explains a check that an agent on one bridge sends to a container on another, which Docker normally blocks. */
 import { separateNetworkNotePrefix } from '../../../../base/lib/index.ts';
-import type { ContainerFacts } from '../../engine/container-facts.ts';
+import { type ContainerFacts, isInEcsTask } from '../../engine/container-facts.ts';
 import type { Settings } from '../../option-validation.ts';
 import { networkNamesOf } from '../addresses/network-selection.ts';
 
@@ -11,5 +11,8 @@ export function separateNetworkNote(facts: ContainerFacts, network: string, { en
   if (!isBridge || ownNetworks.length === 0 || ownNetworks.includes(network)) return undefined;
   const shared = networkNamesOf(facts.owner ?? facts.inspect).find((name) => ownNetworks.includes(name));
   const option = shared === undefined ? `--network ${ownNetworks[0]}` : `the label SERVICE_NETWORK=${shared}`;
-  return `${separateNetworkNotePrefix} "${network}", so its checks may not reach the container; recreate the container with ${option}`;
+  const advice = isInEcsTask(facts.inspect)
+    ? "run the agent on that network or on the host's"
+    : `recreate the container with ${option}`;
+  return `${separateNetworkNotePrefix} "${network}", so its checks may not reach the container; ${advice}`;
 }

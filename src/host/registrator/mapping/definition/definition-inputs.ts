@@ -40,6 +40,8 @@ export interface ServiceDraft extends Origin {
   readonly aliasOf: string | undefined;
   /** Whether it is the alias that the main container of an ECS task gets without a label. */
   readonly isFamilyAlias: boolean;
+  /** Whether it is the alias without a port suffix that such a container gets for its only mapped port. */
+  readonly isOptionalAlias: boolean;
 }
 
 /** A service without a port counts as TCP. */

@@ -3,10 +3,11 @@ import { containerName, shortId } from '../../engine/container-facts.ts';
 import type { Template } from '../../labels/go-template.ts';
 import { isMetadataKey } from '../../labels/parse.ts';
 import { ownershipMeta } from '../../reconcile/ownership-metadata.ts';
-import { buildMeta } from '../meta.ts';
+import { buildMeta, withOptionalPairs } from '../meta.ts';
 import type { Translation } from '../translation.ts';
 import { callMeta } from './call-meta.ts';
 import type { ContainerContext, ServiceDraft } from './definition-inputs.ts';
+import { ecsMeta } from './ecs-meta.ts';
 
 /** Combines automatic metadata, the operator's templates and labels. A later source overrides an earlier one. */
 export function serviceMeta(
@@ -42,7 +43,7 @@ export function serviceMeta(
     { pairs: callMeta(context, draft, translation), hasPriority: applied.nonEmpty('cluster_ports') !== undefined },
   );
   context.notes.addAll(notes);
-  return meta;
+  return withOptionalPairs(meta, ecsMeta(context));
 }
 
 function autoMeta({ facts, settings }: ContainerContext): { key: string; value: string; source: string }[] {

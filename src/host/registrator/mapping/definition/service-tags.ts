@@ -15,6 +15,10 @@ export function serviceTags(
   draft: ServiceDraft,
   network: string,
 ): { tags: string[]; decision: Decision } {
+  if (draft.isOptionalAlias) {
+    const because = 'this alias has no tags, so that a selection by tag finds the port only once';
+    return { tags: [], decision: { what: 'tags', value: '', because, set: [] } };
+  }
   const { applied } = draft;
   const protocol = protocolOf(draft);
   const tagVariable = applied.get('tags');

@@ -3,8 +3,14 @@
  * directly on the host network, at the container's LAN address, or only inside a container network.
  */
 import type { PortBinding } from '../../../../base/interfaces/index.ts';
-import { filterSliced, mapSliced } from '../../../../base/lib/index.ts';
-import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
+import { ecsAdvice, filterSliced, mapSliced } from '../../../../base/lib/index.ts';
+import {
+  type ContainerFacts,
+  containerName,
+  isInEcsTask,
+  networkModeOf,
+  networkOwnerOf,
+} from '../../engine/container-facts.ts';
 import { portsMax } from '../../per-container-limits.ts';
 import { withClusterPortAdvice } from './cluster-port-label.ts';
 import { pairBindings, routedFamilyOf } from './host-bindings.ts';
@@ -52,7 +58,7 @@ export function* findCandidatesSliced(
 ): Generator<void, Candidates> {
   const { inspect } = facts;
   const refuse = (reason: string, hint: string): Candidates => ({
-    refused: { port: '', reason, hint, set: [], meant: false },
+    refused: { port: '', reason, hint: isInEcsTask(inspect) ? ecsAdvice.seeStatus : hint, set: [], meant: false },
   });
   const ownerRef = networkOwnerOf(inspect);
   const network = ownerRef === undefined ? inspect : facts.owner;
@@ -172,7 +178,7 @@ export function* findCandidatesSliced(
   });
   const unbound = yield* mapSliced(
     all.filter((port) => !counts(port)),
-    unboundPort,
+    (port) => unboundPort(port, facts),
   );
   const chosen = yield* chooseDeclaredSliced(found, portSettings, reachOf, (candidate) => {
     const { kind } = candidate.reach;
@@ -214,11 +220,13 @@ export function* findCandidatesSliced(
   };
 }
 
-function unboundPort({ text, port }: ContainerPort): Skipped {
+function unboundPort({ text, port }: ContainerPort, { inspect }: ContainerFacts): Skipped {
   return {
     port: text,
     reason: `${notPublished}, while other ports of the container are published`,
-    hint: `add -p ${port}:${port}; on the host network, -p only selects the ports to register`,
+    hint: isInEcsTask(inspect)
+      ? ecsAdvice.mapPort
+      : `add -p ${port}:${port}; on the host network, -p only selects the ports to register`,
     set: [publishSetting(text, String(port))],
     meant: true,
   };

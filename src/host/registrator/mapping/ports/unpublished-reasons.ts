@@ -3,10 +3,12 @@
  * and orchestrator.
  */
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
+import { ecsAdvice } from '../../../../base/lib/index.ts';
 import {
   type ContainerFacts,
   containerName,
   ecsLabels,
+  isInEcsTask,
   labelsOf,
   networkModeOf,
   swarmLabels,
@@ -36,6 +38,9 @@ export function whyUnpublished(
   const requestedBindings = network.HostConfig?.PortBindings ?? {};
   const meant =
     !Object.hasOwn(requestedBindings, text) && !(protocol === 'tcp' && Object.hasOwn(requestedBindings, port));
+  if (isInEcsTask(inspect)) {
+    return { reason: notPublished, hint: `${ecsAdvice.mapPort}, or set SERVICE_INTERNAL=true`, set, meant };
+  }
   if (inspect !== network) {
     const owner = containerName(network);
     return {
@@ -61,10 +66,6 @@ export function whyUnpublished(
       set: [internally, ignore],
       meant: false,
     };
-  }
-  if (labels[ecsLabels.task] !== undefined) {
-    const hint = 'add it to portMappings in the task definition, or set SERVICE_INTERNAL=true';
-    return { reason: notPublished, hint, set, meant };
   }
   return { reason: notPublished, hint: 'publish it with -p or -P, or set SERVICE_INTERNAL=true', set, meant };
 }
@@ -98,7 +99,9 @@ export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'>
   if (!isEcsPause(network)) {
     return {
       reason: 'network mode "none" has no address',
-      hint: 'attach the container to a network',
+      hint: isInEcsTask(network)
+        ? `${ecsAdvice.deployRevision} with another networkMode`
+        : 'attach the container to a network',
       set,
       meant: false,
     };

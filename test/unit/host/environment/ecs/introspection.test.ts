@@ -9,7 +9,7 @@ const task = (networks: unknown): string =>
 const { signal } = new AbortController();
 
 /** Creates a client that gets the given response from each host. Other hosts refuse the connection. */
-function clientWith(responses: Readonly<Record<string, string>>) {
+function clientWith(responses: Readonly<Record<string, string>>, variables = {}) {
   const requested: string[] = [];
   const http: HttpRequest = ({ url }) => {
     requested.push(url);
@@ -17,7 +17,9 @@ function clientWith(responses: Readonly<Record<string, string>>) {
     if (body === undefined) return Promise.reject(new Error('connect ECONNREFUSED'));
     return Promise.resolve({ status: 200, headers: {}, body });
   };
-  const deps = { clock: new VirtualClock(), http, variables: {}, hostAddress: () => '192.0.2.1' };
+  const readFile = async (path: string) =>
+    path === '/metadata.json' ? '{"AvailabilityZone":"eu-west-1b"}' : undefined;
+  const deps = { clock: new VirtualClock(), http, readFile, variables, hostAddress: () => '192.0.2.1' };
   return { client: new EcsIntrospection(deps), requested };
 }
 
@@ -53,4 +55,14 @@ test('only the containers of tasks with the desired status STOPPED count as stop
   ];
   const { client } = clientWith({ '127.0.0.1': JSON.stringify({ Tasks }) });
   expect(await client.stoppingContainers(signal)).toEqual(new Set(['b', 'c']));
+});
+
+test.each([
+  [{ PORTOLAN_ECS_ZONE: 'eu-west-1a', ECS_CONTAINER_METADATA_FILE: '/metadata.json' }, 'eu-west-1a'],
+  [{ ECS_CONTAINER_METADATA_FILE: '/metadata.json' }, 'eu-west-1b'],
+  [{ ECS_CONTAINER_METADATA_FILE: '/missing.json' }, undefined],
+  [{ PORTOLAN_ECS_ZONE: '' }, undefined],
+])('with the variables %j, the zone is %s, and no request is sent', async (variables, zone) => {
+  const { client, requested } = clientWith({}, variables);
+  expect([await client.zone(), requested]).toEqual([zone, []]);
 });

@@ -14,13 +14,12 @@ function container(name: string, spec: ContainerSpec): ContainerInspect {
   return inspectOf({ ...spec, name, labels });
 }
 
-/** @param containersWithPortMappings What the ECS agent reports. */
-function mapTask(task: readonly ContainerInspect[], containersWithPortMappings: readonly string[] = []): Mapping[] {
+function mapTask(task: readonly ContainerInspect[]): Mapping[] {
   const settings = settingsOf(optionsOf({ nameFrom: ['ecs-family'] }), { id: 'E', name: 'reghost', podman: false });
   return task.map((inspect) => {
     const siblings = task.filter((each) => each !== inspect);
     const owner = task.find(({ Id }) => inspect.HostConfig?.NetworkMode === `container:${Id}`);
-    return mapContainer({ inspect, siblings, containersWithPortMappings, ...(owner && { owner }) }, settings);
+    return mapContainer({ inspect, siblings, ...(owner && { owner }) }, settings);
   });
 }
 
@@ -31,11 +30,12 @@ const mapped = (name: string, spec: ContainerSpec = {}): ContainerInspect =>
   container(name, { publish: { 80: ['32768'] }, ...spec });
 const exposed = (name: string, spec: ContainerSpec = {}): ContainerInspect =>
   container(name, { mode: 'host', expose: ['80'], ...spec });
+const oneMapping = (labels = {}): ContainerInspect => exposed('web', { publish: { 8082: ['8082'] }, labels });
 const fireLens = { ...mapped('logs'), Mounts: [{ Source: '/var/lib/ecs/data/firelens/1f/socket' }] };
 const image = 'amazon/aws-for-fluent-bit:stable';
 const declared = { labels: { SERVICE_PORT: '80' } };
 
-test.each<[string, ContainerInspect[], string[], string[]?]>([
+test.each<[string, ContainerInspect[], string[]]>([
   ['only an exposed port', [exposed('web')], ['shop']],
   ['FireLens before the application exists', [fireLens], ['shop-logs']],
   ["AWS's log router before the application exists", [exposed('logs', { image })], ['shop-logs']],
@@ -52,8 +52,20 @@ test.each<[string, ContainerInspect[], string[], string[]?]>([
     ['shop-log_router', 'shop-web shop'],
   ],
   ['a mapping on the host network', [exposed('apm'), mapped('web', { mode: 'host' })], ['shop-apm', 'shop-web shop']],
-  ['a mapping that only ECS reports', [exposed('apm'), exposed('web')], ['shop-apm', 'shop-web shop'], ['web']],
-  ['a mapping of a container that is being created', [exposed('apm')], ['shop-apm'], ['web']],
+  ['one mapped and one exposed port', [oneMapping()], ['shop-8082 shop']],
+  ['such ports and a sidecar', [exposed('apm'), oneMapping()], ['shop-apm', 'shop-web-8082 shop-8082 shop']],
+  ['such ports and SERVICE_NAME', [oneMapping({ SERVICE_NAME: 'api' })], ['api-8082']],
+  [
+    'such ports and the family in the label of another container',
+    [oneMapping(), exposed('api', { labels: { SERVICE_NAME: 'shop' } })],
+    ['shop-8082', 'shop'],
+  ],
+  [
+    'SERVICE_PORT for one of two exposed ports',
+    [exposed('web', { expose: ['80', '81'], ...declared })],
+    ['shop-80 shop'],
+  ],
+  ['two mapped ports', [mapped('web', { mode: 'host', publish: { 80: ['80'], 81: ['81'] } })], ['shop-80 shop-81']],
   ['SERVICE_PORT and no mapping', [exposed('apm'), exposed('web', declared)], ['shop-apm', 'shop-web shop']],
   [
     'two ports',
@@ -75,8 +87,8 @@ test.each<[string, ContainerInspect[], string[], string[]?]>([
     [container('apm', { env: ['SERVICE_NAME=shop'] }), mapped('web')],
     ['', 'shop'],
   ],
-])('the names of a task with %s', (_title, task, names, reported = []) => {
-  const mappings = mapTask(task, reported);
+])('the names of a task with %s', (_title, task, names) => {
+  const mappings = mapTask(task);
   expect(namesOf(mappings)).toEqual(names);
   expect(mappings.flatMap(({ warnings }) => warnings).join()).not.toContain('SERVICE_ALIAS');
 });
@@ -108,6 +120,15 @@ test("the family's alias leaves the ID, the checks and the Traefik routes to the
     { id: 'reghost:web:80', name: 'shop-web', tags: ['blue', 'traefik.enable=true'] },
     { id: 'reghost:web:80:shop', tags: ['blue', 'traefik.enable=false'], checks: [{ aliasService: 'reghost:web:80' }] },
   ]);
+});
+
+test('the alias without a port suffix has no tags, and the main service keeps its ID and tags', () => {
+  const [web] = mapTask([oneMapping({ SERVICE_TAGS: 'metrics' })]);
+  expect(web!.services.map(({ definition }) => definition)).toMatchObject([
+    { id: 'reghost:web:8082', name: 'shop-8082', tags: ['metrics'] },
+    { id: 'reghost:web:8082:shop', port: 8082, tags: [], checks: [{ aliasService: 'reghost:web:8082' }] },
+  ]);
+  expect(web!.skipped).toMatchObject([{ port: '80/tcp', hint: 'add it to portMappings in the task definition' }]);
 });
 
 const twoPorts = { publish: { 8080: ['32769'], 9090: ['32770'] } };

@@ -14,7 +14,7 @@ test.each<[TaskAddress, string[], string[]]>([
     const h = new Host();
     let reported: TaskAddress | undefined;
     const ecsAgent = {
-      containersWithPortMappings: () => Promise.resolve(undefined),
+      zone: () => Promise.resolve(undefined),
       taskAddress: async () => reported,
       stoppingContainers: async () => new Set<string>(),
     };

@@ -74,3 +74,25 @@ test.each([
   await h.settle(300_000);
   expect(h.registrator.status().containers).toBe(count);
 });
+
+test("an agent that denies the family's alias of an ECS task causes one warning and no retries", async () => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  const register = h.backend.register.bind(h.backend);
+  let denials = 0;
+  h.backend.register = async (...args) => {
+    if (args[0].name !== 'shop') return register(...args);
+    denials++;
+    throw Object.assign(new Error('Permission denied'), { statusCode: 403 });
+  };
+  const labels = { 'com.amazonaws.ecs.task-definition-family': 'shop', SERVICE_PORT: '80' };
+  h.engine.run({ name: 'web', networkMode: 'host', exposed: ['80/tcp', '81/tcp'], labels });
+  h.boot({ nameFrom: ['ecs-family'] }, logger);
+  await h.settle();
+  denials = 0;
+  await h.settle(6000);
+  expect([h.ids, denials]).toEqual([[web], 0]);
+  expect(lines.filter((line) => /^(?:WARN|ERROR)/.test(line))).toEqual([
+    expect.stringContaining('the alias shop is not registered'),
+  ]);
+});

@@ -14,7 +14,7 @@ function setUp(...stoppingIds: string[]) {
   const notified: string[] = [];
   const ecsAgent = {
     isDown: false,
-    containersWithPortMappings: () => Promise.resolve(undefined),
+    zone: () => Promise.resolve(undefined),
     taskAddress: async () => undefined,
     async stoppingContainers() {
       if (this.isDown) throw new Error('refused');

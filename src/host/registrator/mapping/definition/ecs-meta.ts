@@ -1,0 +1,22 @@
+/** Builds the metadata that describes the ECS task of a service. None of it needs a running ECS agent. */
+import { ecsClusterName, ecsMetaKeys } from '../../../../base/lib/index.ts';
+import { ecsLabels, isInEcsTask, labelsOf } from '../../engine/container-facts.ts';
+import type { ContainerContext } from './definition-inputs.ts';
+
+/** Returns the known pairs, the most important one first. */
+export function ecsMeta({
+  facts: { inspect },
+  settings: { nameFrom, engine },
+}: ContainerContext): Record<string, string> {
+  const isEnabled = nameFrom.includes('ecs-family') || engine.taskAddress !== undefined;
+  if (!isEnabled || !isInEcsTask(inspect)) return {};
+  const labels = labelsOf(inspect);
+  const pairs = [
+    [ecsMetaKeys.taskArn, labels[ecsLabels.task]],
+    [ecsMetaKeys.revision, labels[ecsLabels.revision]],
+    [ecsMetaKeys.family, labels[ecsLabels.family]],
+    [ecsMetaKeys.cluster, ecsClusterName(labels[ecsLabels.cluster] ?? '')],
+    [ecsMetaKeys.zone, engine.ecsZone],
+  ] as const;
+  return Object.fromEntries(pairs.flatMap(([key, value]) => (value ? [[key, value]] : [])));
+}
