@@ -9,9 +9,9 @@ export const labelHelp: Readonly<Record<string, string>> = {
     'Sets the service name. `a,b` registers two services. If the container has several ports, a name that is not specific to one port gets the suffix `-PORT`.',
   'SERVICE_ALIAS=db': 'Registers a second name that mirrors the health of the main service.',
   'SERVICE_SHARED_NAME=true':
-    'Declares that several Compose projects use the name on purpose, as in a blue-green deployment. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
+    'Declares that several Compose projects or ECS clusters use the name on purpose, as in a blue-green deployment. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
   'SERVICE_SEPARATE_VOLUMES=true':
-    'Declares that each instance has its own writable volumes on purpose, as the members of a replicated store do. Without it, `ps` and `doctor` warn about such instances, and `deploy` refuses to add one.',
+    'Declares that each instance has its own writable volumes on purpose, as the members of a replicated store do. Without it, `ps` and `doctor` warn about such instances, and `deploy` refuses to add one. ECS tasks need no such label.',
   'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
   'SERVICE_TAGS=a,b': 'Sets the tags, separated by commas. Write `\\,` for a literal comma.',
   'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
