@@ -103,7 +103,7 @@ describe.each<[string, Sample['running'] & object]>([
   test('recommends --confirm-volumes only once the data has arrived', () => {
     expect(move('0B').refusal).toMatch(command);
     expect(move('0B').refusal).not.toContain('--confirm-volumes');
-    expect(move('4MB').refusal).toMatch(/add --confirm-volumes=db$/);
+    expect(move('4MB').refusal).toMatch(/shop_data already has data on b.*add --confirm-volumes=db$/s);
   });
 
   test('shows whether the data has arrived, also if it is confirmed', () => {

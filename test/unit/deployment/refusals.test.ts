@@ -53,12 +53,12 @@ describe('writable volumes', () => {
 
   test.each<[string, Partial<Sample>, object, RegExp]>([
     ['a further host', { rollout: 'db b', running: { a: [db] } }, {}, /on b would be separate from that on a/],
-    ['two hosts at once', {}, on('a', 'b'), /SERVICE_SEPARATE_VOLUMES/],
+    ['two hosts at once', {}, on('a', 'b'), /on a would be separate from that on b.*\n.*SERVICE_SEPARATE_VOLUMES/],
     ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: a\n/s],
     ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /in shop_data, which would not move to b/],
-    ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b/],
-    ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /separate/],
-    ['a move after "compose down"', { sections: { 'volume-sizes a': 'shop_data 40MB' } }, on('b'), /from that on a/],
+    ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b\. Deploy it to one host/],
+    ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /on a would be separate from that on b/],
+    ['a move after "compose down"', { sections: { 'volume-sizes a': 'shop_data 40MB' } }, on('b'), /from that on a\. If it needs that data, copy it first/],
     ['a host beside an unreachable one', { rollout: 'db b', sections: { 'unreachable a': '' } }, {}, /may be on a/],
     ['another volume', { running: { a: [db] } }, { ...on('a'), ...volume('other') }, /would get shop_other/],
     ['a removed volume', { running: { a: [db] } }, { ...on('a'), volumes: [] }, /would no longer mount it/],
@@ -66,7 +66,7 @@ describe('writable volumes', () => {
       'a name for an anonymous volume',
       { running: { a: [{ ...db, mounts: { '/data': anonymous } }] } },
       on('a'),
-      /anonymous/,
+      /anonymous volume \w+, and would get shop_data instead/,
     ],
     [
       'an image whose volume has another path',
@@ -77,7 +77,7 @@ describe('writable volumes', () => {
       { ...on('a'), volumes: [] },
       /anonymous volume \w+, and would no longer mount it/,
     ],
-    ["an image's volume on two hosts", { imageVolumes: ['/data'] }, { ...on('a', 'b'), volumes: [] }, /separate/],
+    ["an image's volume on two hosts", { imageVolumes: ['/data'] }, { ...on('a', 'b'), volumes: [] }, /on a would be separate from that on b/],
   ])('%s needs a confirmation', (_, sample, service, cause) => {
     const services = { db: { ...database, ...service } };
     expect(refusalOf({ ...sample, services })).toMatch(cause);
@@ -160,10 +160,10 @@ describe('a dependency on another host', () => {
     [{ dns: undefined }, {}, 'dns: 172.17.0.1'],
     [{ dns: ['8.8.8.8'] }, {}, 'dns: 172.17.0.1'],
     [{ dns: ['100.20.0.53'] }, {}, 'dns: 172.17.0.1'],
-    [{}, { labels: {} }, 'SERVICE_CLUSTER_PORTS'],
+    [{}, { labels: {} }, 'if nothing calls it:\n  SERVICE_CLUSTER_PORTS: "PORT"'],
     [{}, { networks: { back: null } }, 'all networks of db are internal'],
     [{ network_mode: 'host' }, {}, "short names do not work in the host's network"],
-    [{ network_mode: 'service:db' }, {}, 'x-hosts: b'],
+    [{ network_mode: 'service:db' }, {}, 'processes or volumes. Give both the same hosts:\n  x-hosts: b'],
     [url('postgres'), { container_name: 'postgres' }, 'the name postgres resolves only on its own host'],
     [url('db'), { labels: { SERVICE_CLUSTER_PORTS: '5432', SERVICE_NAME: 'pg' } }, 'SERVICE_ALIAS: pg'],
   ])('%j calling %j is refused', (caller, callee, line) => {
@@ -305,7 +305,7 @@ describe('a dependency on another host', () => {
 describe('the project and its hosts', () => {
   test("deploy needs a name, and does not advise another application's", () => {
     const sample = { services: { web: on('a') }, isNamed: false };
-    expect(refusalOf(sample)).toMatch(/\n {2}name: shop$/);
+    expect(refusalOf(sample)).toMatch(/^The project has no name.* Add this line.*\n {2}name: shop$/);
     const refusal = refusalOf({ ...sample, running: { a: [{ name: 'site-web-1', project: 'site' }] } });
     expect([refusal.endsWith('name: shop'), refusal.includes('site')]).toEqual([true, false]);
   });

@@ -98,3 +98,7 @@ export const needs = (name: string, options: object = {}) => ({ dns: ['172.17.0.
 export const web: SampleContainer = { name: 'shop-web-1', check: 'passing' };
 export const db: SampleContainer = { name: 'shop-db-1', check: 'passing', mounts: { '/data': 'shop_data' } };
 export const anonymous = 'f'.repeat(64);
+
+/** Returns the steps of these kinds, in their order. */
+export const only = (steps: readonly string[], ...kinds: string[]): string[] =>
+  steps.filter((step) => kinds.includes(step.split(' ')[0]!));
