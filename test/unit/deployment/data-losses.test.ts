@@ -6,11 +6,16 @@ import { asData, data, filled, mounting, running, services, withRoles } from './
 import { anonymous, database, db, on, plan, type Sample, volume } from './sample.ts';
 
 const change = (service: object, container: Partial<SampleContainer> = {}, sample: Partial<Sample> = {}) =>
-  plan({ services: { db: { ...database, ...on('a'), ...service } }, running: { a: [{ ...db, ...container }] }, ...sample });
+  plan({
+    services: { db: { ...database, ...on('a'), ...service } },
+    running: { a: [{ ...db, ...container }] },
+    ...sample,
+  });
 const commandsOf = (text: string): string[] => /\n {2}(docker .*)/.exec(text)?.[1]!.split(' && ') ?? [];
 
 describe('the command that moves a volume', () => {
-  const stop = (host: string) => `docker -H ssh://${host} ps -q -f volume=shop_data | xargs -r docker -H ssh://${host} stop`;
+  const stop = (host: string) =>
+    `docker -H ssh://${host} ps -q -f volume=shop_data | xargs -r docker -H ssh://${host} stop`;
   const tar = '-u 0 -v shop_data:/data --entrypoint tar portolan';
   const transfer = `docker -H ssh://a run --rm --log-driver none ${tar} -cf - -C /data . | docker -H ssh://b run --rm -i ${tar} -xpf - -C /data --numeric-owner`;
 
@@ -25,8 +30,14 @@ describe('the command that moves a volume', () => {
   ])('first saves the files of a destination that %s, with %j', (state, sample) => {
     const { refusal, warning } = change(on('b'), {}, sample);
     expect(refusal + warning).toContain(`shop_data ${state} on b`);
-    expect(commandsOf(refusal + warning)).toEqual([stop('a'), stop('b'),
-      expect.stringMatching(/ssh:\/\/b run --rm -v portolan-replaced:\/replaced -u 0 -v shop_data:\/data .* -exec mv -t "\$\(mktemp -dp \/replaced\)"/), transfer]);
+    expect(commandsOf(refusal + warning)).toEqual([
+      stop('a'),
+      stop('b'),
+      expect.stringMatching(
+        /ssh:\/\/b run --rm -v portolan-replaced:\/replaced -u 0 -v shop_data:\/data .* -exec mv -t "\$\(mktemp -dp \/replaced\)"/,
+      ),
+      transfer,
+    ]);
   });
 
   test.each<[string, string, object]>([
@@ -48,13 +59,17 @@ describe('the command that moves a volume', () => {
 
 describe('the remedy for a relative path', () => {
   test('has no command that would copy a directory into itself', () => {
-    const { refusal } = planDerived(withRoles({ ...asData, services: { db: mounting('./data/x:/file') } }, {}, 'absent'));
+    const { refusal } = planDerived(
+      withRoles({ ...asData, services: { db: mounting('./data/x:/file') } }, {}, 'absent'),
+    );
     expect(refusal).toContain(`Copy ${data}/data to ${data}/data/x on a first.`);
   });
 
   test('keeps a backup of a single file, and leaves the rest of its directory in place', () => {
     const sections = { ...filled, 'data b': filled['data a'] };
-    const { refusal } = planDerived(withRoles({ ...asData, services: { db: { ...services.db, ...at('b') } }, sections }, {}, 'empty file'));
+    const { refusal } = planDerived(
+      withRoles({ ...asData, services: { db: { ...services.db, ...at('b') } }, sections }, {}, 'empty file'),
+    );
     expect(commandsOf(refusal).slice(2)).toEqual([expect.stringMatching(/-C \/data \.\/data \|.* --backup=numbered$/)]);
   });
 
@@ -82,7 +97,11 @@ describe('the remedy for a relative path', () => {
 
 test('a confirmation is not recommended while one of two volumes is still empty', () => {
   const volumes = [...database.volumes, ...volume('other', '/other').volumes];
-  const { refusal } = change({ ...on('b'), volumes }, { mounts: { ...db.mounts, '/other': 'shop_other' } }, { sections: { 'volume-sizes b': 'shop_data 1MB\nshop_other 0B' } });
+  const { refusal } = change(
+    { ...on('b'), volumes },
+    { mounts: { ...db.mounts, '/other': 'shop_other' } },
+    { sections: { 'volume-sizes b': 'shop_data 1MB\nshop_other 0B' } },
+  );
   expect(refusal).toContain('shop_other starts empty on b');
   expect(refusal).not.toContain('--confirm-volumes');
 });
@@ -90,12 +109,30 @@ test('a confirmation is not recommended while one of two volumes is still empty'
 test.each<[string, object, Partial<SampleContainer>, string]>([
   ['a move that also changes the volume', { ...on('b'), ...volume('other') }, {}, 'which would not move to b'],
   ['a move that also drops the volume', { ...on('b'), volumes: [] }, {}, 'which would not move to b'],
-  ['a move of a stopped anonymous volume', on('b'), { status: 'exited', mounts: { '/data': anonymous } }, 'which would not move to b'],
-  ['tmpfs in the place of a named volume', { volumes: [], tmpfs: '/data' }, {}, 'would get an empty volume instead. To keep the data where it is'],
+  [
+    'a move of a stopped anonymous volume',
+    on('b'),
+    { status: 'exited', mounts: { '/data': anonymous } },
+    'which would not move to b',
+  ],
+  [
+    'tmpfs in the place of a named volume',
+    { volumes: [], tmpfs: '/data' },
+    {},
+    'would get an empty volume instead. To keep the data where it is',
+  ],
   ['dropping the volume of a stopped service', { volumes: [] }, { status: 'exited' }, 'would no longer mount it'],
-  ['dropping an anonymous volume', { volumes: [] }, { mounts: { '/data': anonymous } }, 'mount a named volume at that path'],
+  [
+    'dropping an anonymous volume',
+    { volumes: [] },
+    { mounts: { '/data': anonymous } },
+    'mount a named volume at that path',
+  ],
 ])('%s is refused, even with --force-recreate and a confirmation of another service', (_, service, container, text) => {
-  expect(change(service, container, { confirm: ['web'], force: true })).toMatchObject({ refusal: expect.stringContaining(text), steps: [] });
+  expect(change(service, container, { confirm: ['web'], force: true })).toMatchObject({
+    refusal: expect.stringContaining(text),
+    steps: [],
+  });
 });
 
 test('an instance with its own volume is not removed without a confirmation', () => {
@@ -104,7 +141,9 @@ test('an instance with its own volume is not removed without a confirmation', ()
 });
 
 test('SERVICE_SEPARATE_VOLUMES=false allows no second instance', () => {
-  expect(change({ ...on('a', 'b'), labels: { SERVICE_SEPARATE_VOLUMES: 'false' } }).refusal).toContain('would be separate');
+  expect(change({ ...on('a', 'b'), labels: { SERVICE_SEPARATE_VOLUMES: 'false' } }).refusal).toContain(
+    'would be separate',
+  );
 });
 
 describe('an anonymous volume that the new version lacks', () => {
@@ -126,10 +165,15 @@ describe('an anonymous volume that the new version lacks', () => {
 
   test('is protected if its size is unknown, or one replica works', () => {
     expect(change({}, crashed).refusal).toContain('in the anonymous volume');
-    expect(change({ scale: 2 }, {}, { sections, running: { a: [crashed, { ...db, name: 'shop-db-2', mounts }] } }).refusal).toContain('in the anonymous volume');
+    expect(
+      change({ scale: 2 }, {}, { sections, running: { a: [crashed, { ...db, name: 'shop-db-2', mounts }] } }).refusal,
+    ).toContain('in the anonymous volume');
   });
 
-  test.each([[anonymous, false], ['shop_other', true]])('and volumes_from provides %s is refused: %s', (source, isRefused) => {
+  test.each([
+    [anonymous, false],
+    ['shop_other', true],
+  ])('and volumes_from provides %s is refused: %s', (source, isRefused) => {
     const owner = { name: 'shop-app-1', mounts: { '/state': source, '/x': 'shop_x' } };
     const foreign = { name: 'blog-app-1', project: 'blog', mounts };
     const { refusal } = change({ volumes_from: ['app'] }, {}, { running: { a: [owner, foreign, { ...db, mounts }] } });
@@ -149,27 +193,48 @@ test.each<[string, boolean, Partial<SampleContainer>]>([
 });
 
 describe('a directory whose files could not be listed', () => {
-  test.each([{}, { 'contents a 1:1': `${data}/data\n./rows` }, { 'contents -': '/home/me/shop/data\n./rows' }])('is not replaced with a copy (listed: %j)', (sections) => {
-    expect(planDerived(withRoles({ ...asData, sections }, { './data': 'copy' }, 'tracked')).refusal).toContain('They could not be listed.');
-  });
+  test.each([{}, { 'contents a 1:1': `${data}/data\n./rows` }, { 'contents -': '/home/me/shop/data\n./rows' }])(
+    'is not replaced with a copy (listed: %j)',
+    (sections) => {
+      expect(planDerived(withRoles({ ...asData, sections }, { './data': 'copy' }, 'tracked')).refusal).toContain(
+        'They could not be listed.',
+      );
+    },
+  );
 
   test("is not left behind after a move of Docker's directory", () => {
     const sample = { services, running: running({ mounts: { '/file': '/old/portolan-data/shop/data' } }) };
-    expect(planDerived(withRoles(sample, {}, 'absent')).refusal).toContain('write /old/portolan-data/shop/data in the file');
+    expect(planDerived(withRoles(sample, {}, 'absent')).refusal).toContain(
+      'write /old/portolan-data/shop/data in the file',
+    );
   });
 });
 
-test.each([['', 'The new place is empty.'], ['./rows', 'The files in the two places differ.']])(
-  'read-only data does not move to a directory with the same inode and the files "%s"', (names, reason) => {
-  const sections = { ...filled, 'contents a 1:1 x': `${data}/data\n./rows`, 'contents b 1:1 y': `${data}/data\n${names}` };
-  const sample = { services: { db: { ...mounting('./data:/file:ro'), ...at('b') } }, running: running({ files: [`${data}/data`] }), sections };
+test.each([
+  ['', 'The new place is empty.'],
+  ['./rows', 'The files in the two places differ.'],
+])('read-only data does not move to a directory with the same inode and the files "%s"', (names, reason) => {
+  const sections = {
+    ...filled,
+    'contents a 1:1 x': `${data}/data\n./rows`,
+    'contents b 1:1 y': `${data}/data\n${names}`,
+  };
+  const sample = {
+    services: { db: { ...mounting('./data:/file:ro'), ...at('b') } },
+    running: running({ files: [`${data}/data`] }),
+    sections,
+  };
   const { refusal } = planDerived(withRoles(sample, { './data': 'data' }, 'absent'));
   expect(refusal).toContain(`${reason} This command stops`);
 });
 
 test("an empty file replaces the host's file only if it is a stated copy", () => {
   const sections = { 'contents a 1:1': '/opt/shop/data\n.', 'contents -': '/home/me/shop/data' };
-  const sample = { services: { db: mounting('./data:/file:ro') }, running: running({ files: ['/opt/shop/data'] }), sections };
+  const sample = {
+    services: { db: mounting('./data:/file:ro') },
+    running: running({ files: ['/opt/shop/data'] }),
+    sections,
+  };
   expect(planDerived(withRoles(sample, {}, 'empty file')).refusal).toContain('Only the host has its content.');
   expect(planDerived(withRoles(sample, { './data': 'copy' }, 'empty file')).refusal).toBe('');
 });
@@ -177,7 +242,10 @@ test("an empty file replaces the host's file only if it is a stated copy", () =>
 test.each<[string, Partial<Sample>]>([
   ['starts empty', {}],
   ['an existing volume, which may be empty', { sections: { 'volumes a': 'shop_data' } }],
-  ['whatever its driver provides', { topLevel: { volumes: { data: { name: 'shop_data', driver: 'nfs' } } }, sections: { 'volume-sizes a': '' } }],
+  [
+    'whatever its driver provides',
+    { topLevel: { volumes: { data: { name: 'shop_data', driver: 'nfs' } } }, sections: { 'volume-sizes a': '' } },
+  ],
 ])('the plan describes the volume of a new service as "%s"', (text, sample) => {
   expect(change({}, {}, { running: {}, ...sample }).paths).toEqual([['shop_data', 'a', text]]);
 });

@@ -291,3 +291,170 @@ describe.each(['never', 'missing', 'if_not_present', 'weekly'])('a service with 
     ]);
   });
 });
+
+describe('with --strict, the image of a database', () => {
+  const present = found('initial', 'a', { 'app:2': image('1') });
+  const sampleWith = (store: object, sample: Partial<Sample> = {}): Sample => ({
+    services: {
+      db: { ...on('a'), ...database, expose: [5432], ...store },
+      web: { ...on('a'), image: 'web', pull_policy: 'never' },
+    },
+    running: { a: [{ ...db, image: 'app:2', imageId: '1' }] },
+    sections: present,
+    strict: true,
+    ...sample,
+  });
+
+  test.each<[string, boolean, Sample, object]>([
+    ['with a build', true, sampleWith({ build }), {}],
+    ['with a build and --build', false, sampleWith({ build }), { builds: true }],
+    ['with --build, but no build', true, sampleWith({}), { builds: true }],
+    ['without data', false, sampleWith({ volumes: [] }, { running: { a: [{ name: db.name, image: 'app:2' }] } }), {}],
+    ['without the port of a store', false, sampleWith({ expose: [80] }), {}],
+    [
+      'with the port in the running image',
+      true,
+      sampleWith(
+        { expose: [] },
+        { sections: found('initial', 'a', { 1: image('1', { config: { ExposedPorts: { '5432/tcp': {} } } }) }) },
+      ),
+      {},
+    ],
+    ['in a first deployment', false, sampleWith({}, { running: {} }), {}],
+    [
+      'after "remove", with a further mount',
+      true,
+      sampleWith({ tmpfs: '/tmp' }, { running: {}, sections: { ...present, 'volumes a': 'shop_data' } }),
+      {},
+    ],
+  ])('is kept %s: %s', (_, isKept, sample, options) => {
+    expect(imageSteps(sample, options).includes('keep_images a app:2 1 1')).toBe(isKept);
+  });
+
+  test('is the running one, although its tag has moved and it gets a further host', () => {
+    const sections = { ...found('initial', 'a', { 'app:2': image('moved') }), 'volumes a': 'shop_data' };
+    expect(imageSteps(sampleWith(on('a', 'b'), { sections, confirm: ['db'] }))[0]).toBe('keep_images a app:2 1 moved');
+  });
+
+  test('stays different on each of its hosts', () => {
+    const running = { ...sampleWith({}).running, b: [{ ...db, image: 'app:2', imageId: '2' }] };
+    const sections = { ...present, ...found('initial', 'b', { 'app:2': image('2') }) };
+    expect(imageSteps(sampleWith(on('a', 'b'), { running, sections }))).toContain('tag_kept_images b app:2 2 2');
+    expect(
+      imageSteps(sampleWith(on('a', 'b'), { running, sections: { ...sections, 'completed images': '' } })),
+    ).toEqual([]);
+  });
+
+  test('gets its tag back after the result of the pull has been read', () => {
+    expect(plan(sampleWith({}), planPreparation).steps.slice(2)).toEqual([
+      'find_images a obtained app:2',
+      'tag_kept_images a app:2 1 1',
+      'complete_round - images',
+    ]);
+  });
+
+  test('is not reported as outdated if the pull finds the same one', () => {
+    const sections = { ...present, ...found('obtained', 'a', { 'app:2': image('1') }) };
+    expect(plan(sampleWith({}, { sections })).warning).not.toContain('A newer image exists');
+  });
+});
+
+describe('an image for two hosts', () => {
+  const sampleWith = (service: object, sample: Partial<Sample> = {}): Sample => ({
+    services: { web: { ...on('a', 'b'), ...service } },
+    strict: true,
+    ...sample,
+  });
+
+  test('is pulled by both, and compared in a further round', () => {
+    expect(plan(sampleWith({}), planPreparation).steps).toEqual([
+      'pull a app:2 web',
+      'find_images a obtained app:2',
+      'pull b app:2 web',
+      'find_images b obtained app:2',
+      'complete_round - images',
+    ]);
+  });
+
+  test('is built once, from a context with the modes of Git', () => {
+    expect(plan(sampleWith({ build }), planPreparation).steps).toEqual([
+      'normalize_context - web /src',
+      'pull_or_build a app:2 web',
+      'find_images a obtained app:2',
+      'complete_round - images',
+    ]);
+  });
+
+  test.each([
+    sampleWith({ build }, { strict: false }),
+    sampleWith({ build: { ...build, dockerfile: '../Dockerfile' } }),
+    sampleWith({ build: { context: 'https://example.com/app.git' } }),
+  ])('is built from the original context without --strict, or if that cannot be copied (%#)', (sample) => {
+    expect(plan(sample, planPreparation).steps[0]).toBe('pull_or_build a app:2 web');
+  });
+
+  test.each([
+    ['app@sha256:d', true, 'pull b app@sha256:d web'],
+    ['sha256:1', false, 'copy_image b a sha256:1 1'],
+  ])('that is pinned to %s reaches the host that lacks it', (name, strict, step) => {
+    const sections = { ...found('initial', 'a', { [name]: image('1') }), ...found('initial', 'b', { [name]: 'null' }) };
+    expect(imageSteps(sampleWith({ image: name }, { sections, strict }))).toEqual([step]);
+  });
+
+  test.each([
+    [{}, 'copy_image a b app:2 2'],
+    [{ platform: 'linux/aarch64' }, 'copy_image b a app:2 1'],
+  ])('is the newest one that suits %j', (service, step) => {
+    const sections = {
+      ...found('initial', 'a', { 'app:2': image('1', { platform: 'linux/arm64' }) }),
+      ...found('initial', 'b', { 'app:2': image('2', { at: 1 }) }),
+    };
+    expect(imageSteps(sampleWith({ pull_policy: 'missing', ...service }, { sections }))).toEqual([step]);
+  });
+});
+
+describe('a built tag', () => {
+  const beside = (tag: string, sections = {}): Sample => ({
+    services: { web: { ...on('a'), build }, other: { ...on('a'), image: 'app:other', pull_policy: 'never' } },
+    sections: {
+      ...found('initial', 'a', { 'app:2': image('2', { at: 5 }) }),
+      'built-images a': image('3', { at: 9, tags: [tag] }),
+      ...sections,
+    },
+    strict: true,
+  });
+
+  test.each(['app:other', 'tool:3'])("is built again although another service's %s is later", (tag) => {
+    expect(imageSteps(beside(tag))).toEqual(['pull_or_build a app:2 web']);
+  });
+
+  test('that is older than another one gets a warning, whether or not it is built again', () => {
+    expect(plan(beside('app:3')).warning).toContain('app:2 is not built again, because it is older than app:3');
+    const rebuilt = { ...beside('app:3', { 'failed-pull a web': '' }), strict: false };
+    expect(plan(rebuilt).warning).toContain('app:2 is older than app:3, but was built again');
+  });
+
+  test('that was pulled instead is named in the last line', () => {
+    expect(plan(beside('tool:3')).steps[0]).toMatch(/^qualify_result - The build of web was skipped/);
+    expect(plan(beside('tool:3', { 'failed-pull a web': '' })).steps[0]).toBe('keep a');
+  });
+});
+
+test.each<[object, string]>([
+  [{}, 'try_pull'],
+  [{ build }, 'pull_or_build'],
+  [{ build, image: undefined }, 'build'],
+  [{ build, pull_policy: 'build' }, 'build'],
+  [{ build, pull_policy: 'always' }, 'pull'],
+])('the script of 0.5.0 gets the image of %j with %s', (service, kind) => {
+  expect(
+    imageSteps({ services: { web: { ...on('a'), ...service } }, sections: { version: '3' } })[0]!.split(' ')[0],
+  ).toBe(kind);
+});
+
+test('a service without an image name is built again, although its host has a build', () => {
+  const sections = found('initial', 'a', { 'shop-web': image('1') });
+  expect(imageSteps({ services: { web: { ...on('a'), build, image: undefined } }, sections })).toEqual([
+    'build a shop-web web',
+  ]);
+});

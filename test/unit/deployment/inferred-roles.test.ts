@@ -2,7 +2,19 @@
 import { describe, expect, test } from 'vitest';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
 import { at, digests, directory, planDerived } from './derived-sample.ts';
-import { asCopy, asData, copy, data, filled, mounting, mountsOf, running, services, withPaths, withRoles } from './path-sample.ts';
+import {
+  asCopy,
+  asData,
+  copy,
+  data,
+  filled,
+  mounting,
+  mountsOf,
+  running,
+  services,
+  withPaths,
+  withRoles,
+} from './path-sample.ts';
 import { only, type Sample } from './sample.ts';
 
 const readOnly = { db: mounting('./data:/file:ro') };
@@ -19,21 +31,42 @@ describe('a path without a stated role', () => {
     ['another service is confirmed', { ...asData, confirm: ['web'] }],
   ])('does not change from data to a copy if %s', (_, sample) => {
     expect(planDerived(withPaths(sample, 'tracked'))).toMatchObject({
-      refusal: expect.stringMatching(/^\.\/data is the data of db on its host, but Git now tracks files in it/), steps: [],
+      refusal: expect.stringMatching(/^\.\/data is the data of db on its host, but Git now tracks files in it/),
+      steps: [],
     });
   });
 
   test.each<[string, Sample, string, string]>([
     ['stays data despite a confirmation', { ...asData, confirm: ['db'] }, 'untracked', `${data}/data:/file`],
-    ['stays data if it is read-only and empty here', { services: readOnly, sections: filled, confirm: ['db'] }, 'empty', `${data}/data:/file:ro`],
+    [
+      'stays data if it is read-only and empty here',
+      { services: readOnly, sections: filled, confirm: ['db'] },
+      'empty',
+      `${data}/data:/file:ro`,
+    ],
     ['is data if its host has the empty directory', { services, sections: empty }, 'untracked', `${data}/data:/file`],
     ['is a copy if it is tracked and its data is empty', { services, sections: empty }, 'tracked', `${copy}:/file:ro`],
-    ['is a copy if it is read-only and its data is empty', { services: readOnly, sections: empty }, 'untracked', `${copy}:/file:ro`],
+    [
+      'is a copy if it is read-only and its data is empty',
+      { services: readOnly, sections: empty },
+      'untracked',
+      `${copy}:/file:ro`,
+    ],
     ['stays a copy beside former data', { ...asCopy, sections: filled }, 'unversioned', `${copy}:/file:ro`],
     ['stays a copy beside a former link', { ...asCopy, sections: linked }, 'tracked', `${copy}:/file:ro`],
     ['stays data beside a link', { ...asData, sections: linked }, 'absent', `${data}/data:/file`],
-    ['is data if one of its services writes', { services: { ...readOnly, web: services.db } }, 'empty', `${data}/data:/file:ro`],
-    ['is data beside the copy of another path', { ...asCopy, services: { db: mounting('./data:/new') } }, 'empty', `${data}/data:/new`],
+    [
+      'is data if one of its services writes',
+      { services: { ...readOnly, web: services.db } },
+      'empty',
+      `${data}/data:/file:ro`,
+    ],
+    [
+      'is data beside the copy of another path',
+      { ...asCopy, services: { db: mounting('./data:/new') } },
+      'empty',
+      `${data}/data:/new`,
+    ],
   ])('%s', (_, sample, content, mount) => {
     expect(mountsOf(withPaths(sample, content))).toEqual([mount]);
   });
@@ -56,7 +89,11 @@ describe('a path without a stated role', () => {
     ['a, b', 'which is a path on another host and is not copied to b'],
   ])('does not start empty on a new host if Compose has mounted it (x-hosts: %s)', (hosts, text) => {
     const other = { name: 'blog-web-1', project: 'blog', mounts: { '/x': '/srv/x' }, files: ['/opt'] };
-    const sample = { services: { db: { ...services.db, ...at(hosts) } }, running: { ...adopted.running, b: [other] }, confirm: ['db'] };
+    const sample = {
+      services: { db: { ...services.db, ...at(hosts) } },
+      running: { ...adopted.running, b: [other] },
+      confirm: ['db'],
+    };
     expect(planDerived(withPaths(sample, 'absent')).refusal).toContain(text);
   });
 });
@@ -74,7 +111,9 @@ describe('a path within data', () => {
   });
 
   test('follows its own stated role', () => {
-    expect(mountsOf(withRoles(withPart(':ro'), { './data/x': 'copy' }, 'empty', 'untracked'), 'web')).toEqual([`${copy}:/file:ro`]);
+    expect(mountsOf(withRoles(withPart(':ro'), { './data/x': 'copy' }, 'empty', 'untracked'), 'web')).toEqual([
+      `${copy}:/file:ro`,
+    ]);
   });
 
   test('that was a copy becomes data only with a confirmation', () => {
@@ -86,12 +125,17 @@ describe('a path within data', () => {
 
   test('is created after its directory', () => {
     const sample = withPaths({ services: { web: mounting('./data/x:/x'), ...services } }, 'absent', 'absent');
-    expect(creations(sample).map((step) => step.split(' ')[4])).toEqual(['portolan-data/shop/data', 'portolan-data/shop/data/x']);
+    expect(creations(sample).map((step) => step.split(' ')[4])).toEqual([
+      'portolan-data/shop/data',
+      'portolan-data/shop/data/x',
+    ]);
   });
 
   test('is not overwritten with the tracked files of its directory', () => {
     const sample = { services, sections: { 'data a': '/docker\nfilled portolan-data/shop/data/x' } };
-    expect(creations(withRoles(sample, { './data': 'data' }, 'tracked directory in-git'))).toEqual(['seed_data a portolan /docker portolan-data/shop/data /home/me/shop/data x']);
+    expect(creations(withRoles(sample, { './data': 'data' }, 'tracked directory in-git'))).toEqual([
+      'seed_data a portolan /docker portolan-data/shop/data /home/me/shop/data x',
+    ]);
   });
 
   test('from Compose gets no link of its own, and a link is created only once', () => {
@@ -99,7 +143,9 @@ describe('a path within data', () => {
     expect(creations(withPaths({ ...sample, sections: linked }, 'absent', 'absent'))).toEqual([]);
     const web = { name: 'shop-web-1', mounts: { '/file': '/opt/shop/data/x' } };
     const settled = { ...sample, running: { a: [...adopted.running.a, web] } };
-    expect(creations(withPaths(settled, 'absent', 'absent'))).toEqual(['link_data a portolan /docker portolan-data/shop/data /opt/shop/data']);
+    expect(creations(withPaths(settled, 'absent', 'absent'))).toEqual([
+      'link_data a portolan /docker portolan-data/shop/data /opt/shop/data',
+    ]);
     expect(creations(withPaths({ ...settled, sections: linked }, 'absent', 'absent'))).toEqual([]);
   });
 });
@@ -109,7 +155,10 @@ describe('a directory that contains data', () => {
 
   test('stays a copy after the data has been filled', () => {
     const sections = { 'data a': `${filled['data a']}\nfilled portolan-data/shop/data/x` };
-    expect(mountsOf(withPaths({ services: all, sections }, 'tracked', 'untracked'), 'web')).toEqual([`${copy}:/www:ro`, `${data}/data/x:/www/x:ro`]);
+    expect(mountsOf(withPaths({ services: all, sections }, 'tracked', 'untracked'), 'web')).toEqual([
+      `${copy}:/www:ro`,
+      `${data}/data/x:/www/x:ro`,
+    ]);
   });
 
   test('is data if it has nothing else', () => {
@@ -129,8 +178,14 @@ test('a directory whose only content is a tracked path is a copy', () => {
 });
 
 describe('stated data', () => {
-  const mountsWith = (sample: Partial<Sample>) => mountsOf(withRoles({ services, ...sample }, { './data': 'data' }, 'absent'));
-  const former = { name: 'shop-old-1', status: 'exited', mounts: { '/old': '/opt/shop/data' }, configFiles: '/opt/shop/compose.yaml' };
+  const mountsWith = (sample: Partial<Sample>) =>
+    mountsOf(withRoles({ services, ...sample }, { './data': 'data' }, 'absent'));
+  const former = {
+    name: 'shop-old-1',
+    status: 'exited',
+    mounts: { '/old': '/opt/shop/data' },
+    configFiles: '/opt/shop/compose.yaml',
+  };
 
   test('is found in the container of a renamed service', () => {
     expect(mountsWith({ running: { a: [former] } })).toEqual(['/opt/shop/data:/file']);
@@ -149,11 +204,15 @@ describe('stated data', () => {
   });
 
   test.each(['db', 'db a'])('stays in its place in "rollout %s", although the file names another host', (rollout) => {
-    expect(mountsWith({ ...adopted, services: { db: { ...services.db, ...at('b') }, web: {} }, rollout })).toEqual(['/opt/shop/data:/file']);
+    expect(mountsWith({ ...adopted, services: { db: { ...services.db, ...at('b') }, web: {} }, rollout })).toEqual([
+      '/opt/shop/data:/file',
+    ]);
   });
 
   test('does not follow the link of another path', () => {
-    expect(mountsWith({ sections: { 'data a': '/docker\nlink portolan-data/shop/dat\t/opt/shop/dat' } })).toEqual([`${data}/data:/file`]);
+    expect(mountsWith({ sections: { 'data a': '/docker\nlink portolan-data/shop/dat\t/opt/shop/dat' } })).toEqual([
+      `${data}/data:/file`,
+    ]);
   });
 
   test('starts without untracked files', () => {
@@ -163,7 +222,10 @@ describe('stated data', () => {
   });
 
   test('cannot be the file of a secret', () => {
-    const sample = { services: { db: { secrets: [{ source: 'key' }] } }, topLevel: { secrets: { key: { file: './key' } } } };
+    const sample = {
+      services: { db: { secrets: [{ source: 'key' }] } },
+      topLevel: { secrets: { key: { file: './key' } } },
+    };
     expect(planDerived(withRoles(sample, { './key': 'data' })).refusal).toContain('a secret is always a copy');
     expect(planDerived(withRoles(sample, { './key': 'copy' })).refusal).toBe('');
   });

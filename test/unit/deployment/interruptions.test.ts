@@ -6,13 +6,18 @@ import { database, db, on, only, plan, verify } from './sample.ts';
 const previous = { ...db, name: 'shop-db-1-previous', status: 'exited' };
 const successor = { ...db, at: 9 };
 const sampleOf = (containers: SampleContainer[], service: object = {}) => ({
-  services: { db: { ...on('a'), ...database, ...service } }, running: { a: containers },
+  services: { db: { ...on('a'), ...database, ...service } },
+  running: { a: containers },
 });
 const recovery = (containers: SampleContainer[], service?: object) =>
   only(plan(sampleOf(containers, service)).steps, 'remove', 'set_restart', 'rename', 'resume');
 
 describe('a database that was stopped for its successor', () => {
-  const restoration = ['set_restart a shop-db-1-previous always', 'rename a shop-db-1-previous shop-db-1', 'resume a shop-db-1'];
+  const restoration = [
+    'set_restart a shop-db-1-previous always',
+    'rename a shop-db-1-previous shop-db-1',
+    'resume a shop-db-1',
+  ];
   const batches = { state: 'restarting', isBatchWorker: true };
 
   test.each<[string, Partial<SampleContainer>]>([
@@ -42,7 +47,10 @@ describe('a database that was stopped for its successor', () => {
 
   test('is restored if only one of two successors works', () => {
     const failing = { ...successor, name: 'shop-db-2', restartCount: 1 };
-    expect(recovery([previous, successor, failing], { scale: 3 })).toEqual(['remove a shop-db-1 shop-db-2', ...restoration]);
+    expect(recovery([previous, successor, failing], { scale: 3 })).toEqual([
+      'remove a shop-db-1 shop-db-2',
+      ...restoration,
+    ]);
   });
 
   test('keeps its restart policy through a second attempt', () => {
@@ -61,12 +69,17 @@ test('a container_name that ends with "-previous" is kept', () => {
 
 test('after "order: start-first", a failing successor with data is removed', () => {
   const failing: SampleContainer = { ...successor, name: 'shop-db-2', check: 'critical' };
-  expect(recovery([db, failing], { deploy: { update_config: { order: 'start-first' } } })[0]).toBe('remove a shop-db-2');
+  expect(recovery([db, failing], { deploy: { update_config: { order: 'start-first' } } })[0]).toBe(
+    'remove a shop-db-2',
+  );
 });
 
 test('the older of two stopped containers is resumed, in whichever order Docker lists them', () => {
   const older = { name: 'shop-db-1', status: 'exited' };
-  expect(recovery([{ ...older, name: 'shop-db-2', at: 9 }, older], { volumes: [] }).slice(0, 2)).toEqual(['remove a shop-db-2', 'resume a shop-db-1']);
+  expect(recovery([{ ...older, name: 'shop-db-2', at: 9 }, older], { volumes: [] }).slice(0, 2)).toEqual([
+    'remove a shop-db-2',
+    'resume a shop-db-1',
+  ]);
 });
 
 test('a trial is removed before the database resumes, and another one-off container stays', () => {

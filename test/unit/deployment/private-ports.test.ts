@@ -78,7 +78,9 @@ test('a service on an internal network needs no other one for a private port', (
 test('an ordinary port beside a private one may be published, and the advice changes only the published one', () => {
   const ports = [{ target: 9187, published: '9187' }];
   expect(plan(sample({}, { ports }, '5432/private,9187')).refusal).toBe('');
-  expect(plan(sample({}, { ports }, '80,5432/private,9187/private')).refusal).toMatch(/^Port 9187 of db is private.*\n.* "80,5432\/private,9187"$/);
+  expect(plan(sample({}, { ports }, '80,5432/private,9187/private')).refusal).toMatch(
+    /^Port 9187 of db is private.*\n.* "80,5432\/private,9187"$/,
+  );
 });
 
 test.each<[object, string]>([

@@ -56,9 +56,24 @@ describe('writable volumes', () => {
     ['two hosts at once', {}, on('a', 'b'), /on a would be separate from that on b.*\n.*SERVICE_SEPARATE_VOLUMES/],
     ['a move', { running: { a: [db] } }, on('b'), /would not move to b.*\n {2}x-hosts: a\n/s],
     ['a move while it is stopped', { running: { a: [stopped] } }, on('b'), /in shop_data, which would not move to b/],
-    ['a return to a stopped copy', { rollout: 'db a', running: { a: [stopped], b: [db] } }, {}, /from that on b\. Deploy it to one host/],
-    ['a choice between stopped copies', { rollout: 'db', running: { a: [stopped], b: [stopped] } }, {}, /on a would be separate from that on b/],
-    ['a move after "compose down"', { sections: { 'volume-sizes a': 'shop_data 40MB' } }, on('b'), /from that on a\. If it needs that data, copy it first/],
+    [
+      'a return to a stopped copy',
+      { rollout: 'db a', running: { a: [stopped], b: [db] } },
+      {},
+      /from that on b\. Deploy it to one host/,
+    ],
+    [
+      'a choice between stopped copies',
+      { rollout: 'db', running: { a: [stopped], b: [stopped] } },
+      {},
+      /on a would be separate from that on b/,
+    ],
+    [
+      'a move after "compose down"',
+      { sections: { 'volume-sizes a': 'shop_data 40MB' } },
+      on('b'),
+      /from that on a\. If it needs that data, copy it first/,
+    ],
     ['a host beside an unreachable one', { rollout: 'db b', sections: { 'unreachable a': '' } }, {}, /may be on a/],
     ['another volume', { running: { a: [db] } }, { ...on('a'), ...volume('other') }, /would get shop_other/],
     ['a removed volume', { running: { a: [db] } }, { ...on('a'), volumes: [] }, /would no longer mount it/],
@@ -77,7 +92,12 @@ describe('writable volumes', () => {
       { ...on('a'), volumes: [] },
       /anonymous volume \w+, and would no longer mount it/,
     ],
-    ["an image's volume on two hosts", { imageVolumes: ['/data'] }, { ...on('a', 'b'), volumes: [] }, /on a would be separate from that on b/],
+    [
+      "an image's volume on two hosts",
+      { imageVolumes: ['/data'] },
+      { ...on('a', 'b'), volumes: [] },
+      /on a would be separate from that on b/,
+    ],
   ])('%s needs a confirmation', (_, sample, service, cause) => {
     const services = { db: { ...database, ...service } };
     expect(refusalOf({ ...sample, services })).toMatch(cause);

@@ -3,7 +3,20 @@ import { describe, expect, test } from 'vitest';
 import { planDerivation, planPreparation } from '../../../src/deployment/index.ts';
 import { derived } from './derived-sample.ts';
 import { asData, data, mounting, running, services, withPaths, withRoles } from './path-sample.ts';
-import { anonymous, database, db, needs, on, only, plan, prepare, reportOf, requestOf, type Sample, web } from './sample.ts';
+import {
+  anonymous,
+  database,
+  db,
+  needs,
+  on,
+  only,
+  plan,
+  prepare,
+  reportOf,
+  requestOf,
+  type Sample,
+  web,
+} from './sample.ts';
 
 function firstRound(sample: Sample, options: object = {}): string[] {
   const report = reportOf(sample).replace('### completed survey\n', '');
@@ -15,8 +28,11 @@ describe('the first round', () => {
     const all = { db: mounting('./data/x:/x', './data:/file', '/srv/cache:/file/cache', './data/y:/y:ro') };
     const names = ['data', 'data/x', 'data/y'].map((name) => `portolan-data/shop/${name}`).join(' ');
     expect(firstRound(derived(withPaths({ services: all })))).toEqual([
-      'inspect_path - 0 /home/me/shop/data cache x', 'inspect_path - 1 /home/me/shop/data/x', 'inspect_path - 2 /home/me/shop/data/y',
-      ...['a', 'b', 'c'].map((host) => `list_data ${host} portolan ${names}`), 'complete_round - survey',
+      'inspect_path - 0 /home/me/shop/data cache x',
+      'inspect_path - 1 /home/me/shop/data/x',
+      'inspect_path - 2 /home/me/shop/data/y',
+      ...['a', 'b', 'c'].map((host) => `list_data ${host} portolan ${names}`),
+      'complete_round - survey',
     ]);
   });
 
@@ -25,24 +41,44 @@ describe('the first round', () => {
     expect(firstRound(derived(withPaths({ services: all })))[0]).toBe('inspect_path - 0 /home/me/shop/data');
   });
 
-  const volumes = { services: { db: { ...on('a'), ...database } }, sections: { 'volumes a': 'shop_data', 'volumes b': 'shop_data' } };
+  const volumes = {
+    services: { db: { ...on('a'), ...database } },
+    sections: { 'volumes a': 'shop_data', 'volumes b': 'shop_data' },
+  };
 
   test('measures a newly mounted volume on each host that has it', () => {
     expect(firstRound(volumes)).toEqual(['measure_volumes a', 'measure_volumes b', 'complete_round - survey']);
   });
 
   test('is skipped if no decision depends on it', () => {
-    expect(firstRound({ ...volumes, running: { a: [db] } })).toEqual(['try_pull a app:2 db', 'inspect_images a app:2', 'dry_run a db', 'list_services a']);
+    expect(firstRound({ ...volumes, running: { a: [db] } })).toEqual([
+      'try_pull a app:2 db',
+      'inspect_images a app:2',
+      'dry_run a db',
+      'list_services a',
+    ]);
   });
 
   test.each<[object, object]>([
-    [{}, { isStrict: true }], [{}, { pull: 'missing' }], [{}, { builds: false }], [{ pull_policy: 'missing' }, {}],
+    [{}, { isStrict: true }],
+    [{}, { pull: 'missing' }],
+    [{}, { builds: false }],
+    [{ pull_policy: 'missing' }, {}],
   ])('finds the present and the running image for %j with %j', (service, options) => {
-    expect(firstRound({ services: { web: { ...on('a'), ...service } }, running: { a: [web] } }, options)).toEqual(['find_images a initial portolan app:2 sha256:111111111111aaaa', 'complete_round - survey']);
+    expect(firstRound({ services: { web: { ...on('a'), ...service } }, running: { a: [web] } }, options)).toEqual([
+      'find_images a initial portolan app:2 sha256:111111111111aaaa',
+      'complete_round - survey',
+    ]);
   });
 
-  test.each([['app:2', ['list_built_images a app']], ['app:latest', []], ['app', []]])('lists the other builds of %s only if it has a version', (image, steps) => {
-    expect(only(firstRound({ services: { web: { ...on('a'), image, build: {} } } }), 'list_built_images')).toEqual(steps);
+  test.each([
+    ['app:2', ['list_built_images a app']],
+    ['app:latest', []],
+    ['app', []],
+  ])('lists the other builds of %s only if it has a version', (image, steps) => {
+    expect(only(firstRound({ services: { web: { ...on('a'), image, build: {} } } }), 'list_built_images')).toEqual(
+      steps,
+    );
   });
 });
 
@@ -50,29 +86,54 @@ describe('the files of a changed mount', () => {
   const listings = (sample: Sample) => only(prepare(derived(sample)), 'list_contents', 'list_local_contents');
 
   test('are compared by name with a copy, without the parts that other mounts cover', () => {
-    const sample = { ...asData, services: { db: mounting('./data:/file', '/srv/x:/file/x') }, running: running({ mounts: { '/file': `${data}/data`, '/file/x': '/srv/x' } }) };
-    expect(listings(withRoles(sample, { './data': 'copy' }, 'tracked'))).toEqual([`list_contents a portolan names 10001 ${data}/data x`, 'list_local_contents - 10001 /home/me/shop/data x']);
+    const sample = {
+      ...asData,
+      services: { db: mounting('./data:/file', '/srv/x:/file/x') },
+      running: running({ mounts: { '/file': `${data}/data`, '/file/x': '/srv/x' } }),
+    };
+    expect(listings(withRoles(sample, { './data': 'copy' }, 'tracked'))).toEqual([
+      `list_contents a portolan names 10001 ${data}/data x`,
+      'list_local_contents - 10001 /home/me/shop/data x',
+    ]);
   });
 
   test('are compared by fingerprint with another directory', () => {
     const former = '/old/portolan-data/shop/data';
-    expect(listings(withRoles({ services, running: running({ mounts: { '/file': former } }) }, {}, 'absent'))).toEqual([former, `${data}/data`].map((path) => `list_contents a portolan fingerprint 10001 ${path}`));
+    expect(listings(withRoles({ services, running: running({ mounts: { '/file': former } }) }, {}, 'absent'))).toEqual(
+      [former, `${data}/data`].map((path) => `list_contents a portolan fingerprint 10001 ${path}`),
+    );
   });
 });
 
-test.each([[1, ['measure_volumes a']], [0, []]])('an anonymous volume is measured only after a crash (exit code %i)', (exitCode, steps) => {
+test.each([
+  [1, ['measure_volumes a']],
+  [0, []],
+])('an anonymous volume is measured only after a crash (exit code %i)', (exitCode, steps) => {
   const containers = running({ mounts: { ...db.mounts, '/state': anonymous }, status: 'exited', exitCode });
-  expect(only(prepare({ services: { db: { ...on('a'), ...database } }, running: containers }), 'measure_volumes')).toEqual(steps);
+  expect(
+    only(prepare({ services: { db: { ...on('a'), ...database } }, running: containers }), 'measure_volumes'),
+  ).toEqual(steps);
 });
 
 test('Compose compares each existing service, but not together with its dependency', () => {
-  const sample = derived({ services: { db: {}, web: needs('db'), cache: {}, added: {} }, running: { a: [db, web, { name: 'shop-cache-1' }] } });
+  const sample = derived({
+    services: { db: {}, web: needs('db'), cache: {}, added: {} },
+    running: { a: [db, web, { name: 'shop-cache-1' }] },
+  });
   const { steps } = plan(sample, planDerivation);
   expect(steps[0]).toMatch(/^set_additions a \S+ db web cache added$/);
-  expect(only(steps, 'check_external', 'dry_run')).toEqual(['check_external a added', 'dry_run a db cache', 'dry_run a web']);
+  expect(only(steps, 'check_external', 'dry_run')).toEqual([
+    'check_external a added',
+    'dry_run a db cache',
+    'dry_run a web',
+  ]);
 });
 
 test.each(['volumes', 'networks'])('external %s are checked before a first deployment', (section) => {
-  const checksWith = (external: boolean) => only(prepare({ services: { web: on('a') }, topLevel: { [section]: { own: {}, shared: { external } } } }), 'check_external');
+  const checksWith = (external: boolean) =>
+    only(
+      prepare({ services: { web: on('a') }, topLevel: { [section]: { own: {}, shared: { external } } } }),
+      'check_external',
+    );
   expect([checksWith(true), checksWith(false)]).toEqual([['check_external a web'], []]);
 });

@@ -8,7 +8,11 @@ const original = { ...db, image: 'postgres:16' };
 
 describe('a store beside the container of another project', () => {
   const beside = (service: object, container: Partial<SampleContainer> = {}, sample: Partial<Sample> = {}) =>
-    plan({ services: { db: { ...store, ...service }, cache: on('a') }, running: { a: [{ ...original, name: 'old-db-1', project: 'old', ...container }] }, ...sample });
+    plan({
+      services: { db: { ...store, ...service }, cache: on('a') },
+      running: { a: [{ ...original, name: 'old-db-1', project: 'old', ...container }] },
+      ...sample,
+    });
   const risk = 'while db of the project old still does';
 
   test.each<[string, object, Partial<SampleContainer>]>([
@@ -19,7 +23,9 @@ describe('a store beside the container of another project', () => {
     ['was built by Compose', {}, { image: 'old-db' }],
     ['has the enclosing directory', volume('/srv/db/17', '/data/17'), { mounts: { '/data': '/srv/db' } }],
   ])('is refused if that %s', (_, service, container) => {
-    expect(beside(service, container).refusal).toContain(`${risk}. If you have renamed the project, remove its former containers`);
+    expect(beside(service, container).refusal).toContain(
+      `${risk}. If you have renamed the project, remove its former containers`,
+    );
   });
 
   test.each<[string, Partial<SampleContainer>]>([
@@ -49,34 +55,53 @@ describe('a store beside the container of another project', () => {
 
 test('a store does not take the volume of one that is still running with it', () => {
   const services = { main: store, db: { ...store, ...volume('other') } };
-  expect(plan({ services, running: { a: [original] }, confirm: ['db', 'main'] }).refusal).toContain('main on a would write to shop_data while db still does');
+  expect(plan({ services, running: { a: [original] }, confirm: ['db', 'main'] }).refusal).toContain(
+    'main on a would write to shop_data while db still does',
+  );
 });
 
 test('a store that starts beside its one-off container gets a warning', () => {
   const task = { ...original, name: 'shop-db-run-1', isOneOff: true };
-  expect(plan({ services: { db: store }, running: { a: [task] } }).warning).toContain('shop-db-run-1 on a can write to shop_data');
+  expect(plan({ services: { db: store }, running: { a: [task] } }).warning).toContain(
+    'shop-db-run-1 on a can write to shop_data',
+  );
 });
 
 describe('despite "order: start-first", a service stops first', () => {
-  const actionsOf = (service: object, image = 'app:1', others = {}) => plan({
-    services: { db: { ...store, image: 'app:2', deploy: { update_config: { order: 'start-first' } }, ...service }, ...others },
-    running: { a: [{ ...db, image, isOutdated: true }] },
-  }).actions;
+  const actionsOf = (service: object, image = 'app:1', others = {}) =>
+    plan({
+      services: {
+        db: { ...store, image: 'app:2', deploy: { update_config: { order: 'start-first' } }, ...service },
+        ...others,
+      },
+      running: { a: [{ ...db, image, isOutdated: true }] },
+    }).actions;
 
   test.each([1433, 1521, 2379, 3306, 5432, 5672, 6379, 9042, 9092, 27_017])('with the cluster port %i', (port) => {
     expect(actionsOf({ labels: { SERVICE_CLUSTER_PORTS: `${port}` } })).toContain('db a recreate in place');
   });
 
-  test.each(['mysql:8', 'mariadb', 'mongo:7', 'redis:7', 'valkey/valkey', 'rabbitmq:4', 'minio/minio'])('if it has run %s', (image) => {
-    expect(actionsOf({}, image)).toContain('db a recreate in place');
-  });
+  test.each(['mysql:8', 'mariadb', 'mongo:7', 'redis:7', 'valkey/valkey', 'rabbitmq:4', 'minio/minio'])(
+    'if it has run %s',
+    (image) => {
+      expect(actionsOf({}, image)).toContain('db a recreate in place');
+    },
+  );
 
-  test.each(['mysqld', 'init && /usr/bin/mongod', 'sh -ec redis-server', 'gosu db postgres', 'exec mariadbd'])('with the entry point "%s"', (entrypoint) => {
-    expect(actionsOf({ entrypoint })).toContain('db a recreate in place');
-  });
+  test.each(['mysqld', 'init && /usr/bin/mongod', 'sh -ec redis-server', 'gosu db postgres', 'exec mariadbd'])(
+    'with the entry point "%s"',
+    (entrypoint) => {
+      expect(actionsOf({ entrypoint })).toContain('db a recreate in place');
+    },
+  );
 
   test('if a client names it in a variable, and it needs only a job', () => {
-    const others = { web: { ...on('a'), image: 'web', environment: { DB_HOST: 'db' } }, init: { ...on('a'), image: 'init' } };
-    expect(actionsOf(needs('init', { condition: 'service_completed_successfully' }), 'app:1', others)).toContain('db a recreate in place');
+    const others = {
+      web: { ...on('a'), image: 'web', environment: { DB_HOST: 'db' } },
+      init: { ...on('a'), image: 'init' },
+    };
+    expect(actionsOf(needs('init', { condition: 'service_completed_successfully' }), 'app:1', others)).toContain(
+      'db a recreate in place',
+    );
   });
 });
