@@ -257,3 +257,83 @@ test.each([
   const containers = running({ mounts: { '/file': source }, configFiles: '/opt/shop/compose.yaml' });
   expect(planDerived({ services: {}, running: containers, removal: 'orphans' }).warning).toContain(text);
 });
+
+test.each<[string, string, Partial<SampleContainer>, object]>([
+  ['from the same directory', '/home/me/shop/data', {}, {}],
+  ['at another target', '/opt/shop/data', { configFiles: '/opt/shop/compose.yaml' }, mounting('./data:/new:ro')],
+  ['through a link', '/linked/data', { configFiles: '-' }, {}],
+])('a copy does not hide the files that a container reads %s', (_, source, container, service) => {
+  const sections = {
+    'data a': '/docker\nlink portolan-data/shop/data\t/linked/data',
+    'contents a 1:1': `${source}\n./rows`,
+    'contents -': '/home/me/shop/data',
+  };
+  const sample = {
+    services: { db: { ...mounting('./data:/file:ro'), ...service } },
+    running: running({ files: [source], ...container }),
+    sections,
+  };
+  expect(planDerived(withRoles(sample, {}, 'tracked')).refusal).toContain(
+    'would get a copy of ./data instead. Only the host has rows.',
+  );
+});
+
+test('a named volume is not replaced with a stated copy', () => {
+  const sample = { services, running: running({ mounts: { '/file': 'shop_data' } }) };
+  expect(planDerived(withRoles(sample, { './data': 'copy' }, 'tracked')).refusal).toContain(
+    'would get a copy of ./data instead. To keep the data where it is',
+  );
+});
+
+test('a move names a read-only directory that stays behind, but not the Docker socket', () => {
+  const warningFor = (source: string) =>
+    change({ ...on('b'), ...mounting(`${source}:/file:ro`) }, { mounts: {}, files: [source] }).warning;
+  expect([warningFor('/srv/films'), warningFor('/var/run/docker.sock')]).toEqual([
+    expect.stringContaining('/srv/films, which would not move to b'),
+    '',
+  ]);
+});
+
+test('a confirmed second instance still gets a warning', () => {
+  expect(change(on('a', 'b'), {}, { running: {}, confirm: ['db'] }).warning).toContain('would be separate');
+});
+
+test('a stopped instance with its own volume does not move to another volume without a confirmation', () => {
+  const service = { ...on('b'), ...volume('other'), labels: { SERVICE_SEPARATE_VOLUMES: 'true' } };
+  expect(change(service, { status: 'exited' }).refusal).toContain('on b would be separate from that on a');
+});
+
+test('a new service is not separated from the data of a relative path, even if it comes first in the file', () => {
+  const sample = { ...asData, services: { web: { ...services.db, ...at('b') }, ...services }, sections: {} };
+  expect(planDerived(withRoles(sample, {}, 'absent')).refusal).toContain(
+    'web on b would not see the files that db has on a in ./data.',
+  );
+});
+
+test("an image's volume counts as data beside an unrelated mount", () => {
+  const service = { ...on('a', 'b'), volumes: [], tmpfs: '/tmp' };
+  expect(change(service, {}, { running: {}, imageVolumes: ['/data'] }).refusal).toContain('would be separate');
+});
+
+test('a volume with a driver gets no copy command after "remove"', () => {
+  const topLevel = { volumes: { data: { name: 'shop_data', driver: 'nfs' } } };
+  const { refusal } = change(
+    on('b'),
+    { name: 'shop-backup-1', image: 'tool' },
+    { topLevel, sections: { 'volume-sizes a': 'shop_data 1MB' } },
+  );
+  expect([refusal, commandsOf(refusal)]).toEqual([expect.stringContaining('would be separate'), []]);
+});
+
+test('neither of two deployed instances is proposed for removal', () => {
+  const deployed = { ...db, configFiles: '-' };
+  const { refusal } = change({}, {}, { running: { a: [deployed], b: [{ ...deployed, at: 9 }] } });
+  expect([refusal, commandsOf(refusal)]).toEqual([expect.stringContaining('Compare their data.'), []]);
+});
+
+test('a trial gets the anonymous volume that the file declares', () => {
+  const container = { mounts: { '/data': anonymous }, isOutdated: true, imageId: 'sha256:222222222222bbbb' };
+  expect(change({ volumes: [{ type: 'volume', target: '/data' }] }, container).steps).toContain(
+    `trial shop-db-trial ${anonymous}:/data`,
+  );
+});

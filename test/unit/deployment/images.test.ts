@@ -309,7 +309,12 @@ describe('with --strict, the image of a database', () => {
     ['with a build', true, sampleWith({ build }), {}],
     ['with a build and --build', false, sampleWith({ build }), { builds: true }],
     ['with --build, but no build', true, sampleWith({}), { builds: true }],
-    ['without data', false, sampleWith({ volumes: [] }, { running: { a: [{ name: db.name, image: 'app:2' }] } }), {}],
+    [
+      'without data',
+      false,
+      sampleWith({ volumes: [] }, { running: { a: [{ name: db.name, image: 'app:2', imageId: '1' }] } }),
+      {},
+    ],
     ['without the port of a store', false, sampleWith({ expose: [80] }), {}],
     [
       'with the port in the running image',
@@ -456,5 +461,31 @@ test('a service without an image name is built again, although its host has a bu
   const sections = found('initial', 'a', { 'shop-web': image('1') });
   expect(imageSteps({ services: { web: { ...on('a'), build, image: undefined } }, sections })).toEqual([
     'build a shop-web web',
+  ]);
+});
+
+describe('with --strict, a present image is copied', () => {
+  const sections = {
+    ...found('initial', 'a', { 'app:2': image('1', { at: 1 }) }),
+    ...found('initial', 'b', { 'app:2': image('2') }),
+  };
+  const service = (...hosts: string[]) => ({ ...on(...hosts), pull_policy: 'missing' });
+
+  test.each<[string, Sample]>([
+    ['to a running replica', { services: { web: service('a', 'b') }, running: { a: [web], b: [web] } }],
+    ['to the worker of a build', { services: { web: { ...service('a'), build }, worker: service('b') } }],
+    ['to the replica of a service that shares its host', { services: { web: service('a', 'b'), other: service('b') } }],
+  ])('%s', (_, sample) => {
+    expect(imageSteps({ ...sample, sections, strict: true })).toEqual(['copy_image b a app:2 1']);
+  });
+});
+
+test.each<[string, boolean, Sample['services']]>([
+  ['without --strict', false, { web: { ...on('a'), image: 'web', pull_policy: 'never' } }],
+  ['if it is the only service', true, {}],
+])('a store gets a new image %s', (_, strict, others) => {
+  const services = { db: { ...on('a'), ...database, expose: [5432] }, ...others };
+  expect(imageSteps({ services, strict, running: { a: [{ ...db, image: 'app:2' }] } })).toEqual([
+    `${strict ? 'pull' : 'try_pull'} a app:2 db`,
   ]);
 });

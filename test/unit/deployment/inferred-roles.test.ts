@@ -230,3 +230,60 @@ describe('stated data', () => {
     expect(planDerived(withRoles(sample, { './key': 'copy' })).refusal).toBe('');
   });
 });
+
+test('the data of an included file is named after its place in the project', () => {
+  const sections = { workstation: 'directory /mnt/disk/home\ndirectory /home/me' };
+  expect(mountsOf(withPaths({ services, sections }, 'absent'))).toEqual([`${data}/shop/data:/file`]);
+});
+
+test("the home directory does not follow the link of the project's directory", () => {
+  const sample = {
+    services: { db: mounting('~/db:/file') },
+    sections: { 'data a': '/docker\nlink portolan-data/shop\t/opt/shop' },
+  };
+  expect(mountsOf(withRoles(sample, { '~/db': 'data' }, 'absent'))).toEqual([`${data}/@home/db:/file`]);
+});
+
+test('a read-only file within data stays data once its host has it', () => {
+  const sections = { 'data a': `${filled['data a']}\nempty portolan-data/shop/data/x` };
+  const sample = { services: { ...services, web: mounting('./data/x:/x:ro') }, sections };
+  expect(mountsOf(withPaths(sample, 'empty', 'untracked file'), 'web')).toEqual([`${data}/data/x:/x:ro`]);
+});
+
+test('data that was filled with inner data stays data after a local run', () => {
+  const sample = { services: { db: mounting('./data:/file', './data/x:/x') }, sections: filled };
+  expect(mountsOf(withPaths(sample, 'untracked', 'empty'))).toEqual([`${data}/data:/file`, `${data}/data/x:/x`]);
+});
+
+test('a reader keeps its copy of a path from Compose until the role is stated', () => {
+  const sample = {
+    services: { ...services, web: readOnly.db },
+    running: { a: [...adopted.running.a, { name: 'shop-web-1', files: [copy] }] },
+  };
+  const mountsWith = (roles: object) => mountsOf(withRoles(sample, roles, 'tracked'), 'web');
+  expect([mountsWith({}), mountsWith({ './data': 'data' })]).toEqual([
+    [`${copy}:/file:ro`],
+    ['/opt/shop/data:/file:ro'],
+  ]);
+});
+
+test('each directory of data within a copy is mounted once', () => {
+  const all = { db: mounting('./data/x:/x', './data/x/z:/z', './data/y:/y'), web: mounting('./data:/www') };
+  expect(mountsOf(withPaths({ services: all }, 'tracked', 'empty', 'empty', 'empty'), 'web')).toEqual([
+    `${copy}:/www:ro`,
+    `${data}/data/x:/www/x`,
+    `${data}/data/y:/www/y`,
+  ]);
+});
+
+test('stated data from Compose is shared with a new service', () => {
+  const sample = withRoles({ ...adopted, services: { ...services, web: services.db } }, { './data': 'data' }, 'absent');
+  expect(mountsOf(sample, 'web')).toEqual(['/opt/shop/data:/file']);
+});
+
+test('a misspelled role is refused in a block that has only paths', () => {
+  const sample = { services: { db: { ...services.db, ...at('a') } } };
+  expect(planDerived(sample, { paths: { './data': 'date', logs: 'data' } }).refusal).toContain(
+    'must be "data" or "copy"',
+  );
+});

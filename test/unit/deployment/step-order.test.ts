@@ -1,6 +1,6 @@
 // Tests that each way to replace or remove a container has its hooks and its tests, in the right order.
 import { describe, expect, test } from 'vitest';
-import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { dryRunOutput, inspectedLine, type SampleContainer, serviceRows } from '../../helpers/deployment-report.ts';
 import { at, planDerived } from './derived-sample.ts';
 import { called, database, db, needs, on, only, plan, type Sample, verify, volume, web } from './sample.ts';
 
@@ -143,4 +143,32 @@ describe('a call that only a variable names', () => {
   test('is not observed while one end does not run', () => {
     expect([requirements({ a: [web] }), requirements({ b: [callee] })]).toEqual([[], []]);
   });
+});
+
+describe('a database is not restarted', () => {
+  test('if it was started again after the update of its dependency', () => {
+    const restarted = inspectedLine(db).replace('"StartedAt":"1970', '"StartedAt":"1971');
+    const sections = {
+      'containers d': `${restarted}\n${inspectedLine({ ...web, at: 9 })}`,
+      'services d': serviceRows([db, web]),
+      'dry-run d': dryRunOutput([db, web]),
+    };
+    const services = { web: on('d'), db: { ...on('d'), ...database, ...needs('web', { restart: true }) } };
+    expect(plan({ services, sections }).actions).toContain('db d unchanged');
+  });
+
+  test('if the service whose network it uses is updated on another host', () => {
+    const services = {
+      web: on('a', 'b'),
+      db: { ...on('a'), ...database, ...needs('web'), network_mode: 'service:web' },
+    };
+    expect(plan({ services, running: { a: [web, db], b: [{ ...outdated, at: 9 }] } }).actions).toContain(
+      'db a unchanged',
+    );
+  });
+});
+
+test('a server overlaps with its successor, also with --strict or without a check', () => {
+  for (const { actions } of [release({}, {}, { strict: true }), release({ labels: {} })])
+    expect(actions[0]).toBe('web a replace without downtime');
 });

@@ -1,6 +1,6 @@
 // Tests that the preparation asks for each fact on which a later decision depends.
 import { describe, expect, test } from 'vitest';
-import { planDerivation, planPreparation } from '../../../src/deployment/index.ts';
+import { planDerivation, planPreparation, planVerificationPreparation } from '../../../src/deployment/index.ts';
 import { derived } from './derived-sample.ts';
 import { asData, data, mounting, running, services, withPaths, withRoles } from './path-sample.ts';
 import {
@@ -19,7 +19,7 @@ import {
 } from './sample.ts';
 
 function firstRound(sample: Sample, options: object = {}): string[] {
-  const report = reportOf(sample).replace('### completed survey\n', '');
+  const report = reportOf(sample).replaceAll(/^### (?:completed survey|path .*)\n/gm, '');
   return planPreparation(report, { ...requestOf(sample), ...options }).steps.map((step) => step.join(' '));
 }
 
@@ -111,7 +111,10 @@ test.each([
 ])('an anonymous volume is measured only after a crash (exit code %i)', (exitCode, steps) => {
   const containers = running({ mounts: { ...db.mounts, '/state': anonymous }, status: 'exited', exitCode });
   expect(
-    only(prepare({ services: { db: { ...on('a'), ...database } }, running: containers }), 'measure_volumes'),
+    only(
+      prepare({ services: { db: { ...on('a'), ...database } }, running: containers, imageVolumes: ['/state'] }),
+      'measure_volumes',
+    ),
   ).toEqual(steps);
 });
 
@@ -136,4 +139,41 @@ test.each(['volumes', 'networks'])('external %s are checked before a first deplo
       'check_external',
     );
   expect([checksWith(true), checksWith(false)]).toEqual([['check_external a web'], []]);
+});
+
+test('a volume is measured before a rollout to a further host, also beside other mounts', () => {
+  const sample = {
+    services: { db: { ...database, tmpfs: '/tmp' } },
+    running: { a: [db] },
+    rollout: 'db b',
+    sections: { 'volumes a': 'shop_data' },
+  };
+  expect(only(prepare(sample), 'measure_volumes')).toEqual(['measure_volumes a']);
+});
+
+test('the digest of a copy omits the data within it, so that local data replaces no container', () => {
+  const sample = derived(
+    withRoles(
+      { services: { db: mounting('./data:/file:ro', './data/x:/x:ro') } },
+      { './data/x': 'data' },
+      'tracked',
+      'untracked',
+    ),
+  );
+  expect(firstRound(sample)[0]).toBe('inspect_path - 0 /home/me/shop/data x');
+  expect(only(prepare(sample), 'describe_file')).toEqual(['describe_file - 0 /home/me/shop/data 64 10000 x']);
+});
+
+test('the networks of a host are listed for a service with an external one', () => {
+  const sample = {
+    services: { web: { networks: { default: null, lan: null } } },
+    topLevel: { networks: { lan: { external: true } } },
+  };
+  expect(prepare(derived(sample))).toContain('list_networks a');
+});
+
+test('the verification compares the containers of a file with the block x-portolan', () => {
+  expect(plan(derived({ services: { web: {} }, running: { a: [web] } }), planVerificationPreparation).steps).toContain(
+    'dry_run a web',
+  );
 });

@@ -201,3 +201,60 @@ test('each replaced caller connects from its own host, also to a service that ha
     'c web portolan error db:80',
   ]);
 });
+
+describe('a declared call', () => {
+  const sampleWith = (caller: object, callee: object = {}) => ({
+    services: { web: { ...on('a'), ...needs('db'), ...caller }, db: { ...on('b'), ...called, ...callee } },
+    running: { a: [web], b: [{ ...web, name: 'shop-db-1' }] },
+  });
+
+  test.each<[string, object, object]>([
+    ['shop-db.virtual.consul', { network_mode: 'host' }, {}],
+    ['pg.virtual.consul', {}, { SERVICE_NAME: 'main, pg' }],
+    ['db', {}, { SERVICE_NAME: 'pg' }],
+  ])('is tested with the name %s that its caller uses', (name, caller, labels) => {
+    const sample = sampleWith(
+      { ...caller, environment: { DB_HOST: name } },
+      { labels: { ...called.labels, ...labels } },
+    );
+    expect(verify(sample).connections).toEqual([`a web portolan error ${name}:80`]);
+  });
+
+  test('is tested again after a rollback of its caller', () => {
+    const { services, running } = sampleWith({});
+    const { allSteps } = plan({ services, running: { ...running, a: [{ ...web, isOutdated: true }] } });
+    expect(allSteps).toContain('on_return connect a web portolan warning db:80');
+  });
+
+  test('decides about the replacement of a service that an earlier caller only names', () => {
+    const services = {
+      other: { ...on('a'), dns: '172.17.0.1', environment: { DB_HOST: 'db' } },
+      ...sampleWith({}).services,
+    };
+    const { connections } = plan({ services, running: { b: [{ ...web, name: 'shop-db-1', isOutdated: true }] } });
+    expect(connections).toEqual(['b db portolan error :80']);
+  });
+
+  test('still decides the exit code with the script of 0.5.0', () => {
+    expect(verify({ ...sampleWith({}), sections: { version: '3' } }).connections).toEqual([
+      'a web portolan error db:80',
+    ]);
+  });
+});
+
+test('each container is judged by its own verdict', () => {
+  const running = {
+    a: [
+      { name: 'shop-db-1', verdict: { state: 'running' } },
+      { ...web, verdict: { state: 'running', hasNeverPassed: true } },
+    ],
+  };
+  expect(verify({ services: { db: on('a'), web: { ...on('a'), ...called } }, running }).steps).toEqual([
+    'await registered 0',
+  ]);
+});
+
+test('a replacement waits for the check of a single port', () => {
+  const services = { web: { ...on('a'), labels: { SERVICE_80_CHECK_HTTP: '/' } } };
+  expect(plan({ services, running: { a: [{ ...web, isOutdated: true }] } }).steps).toContain('await registered 0');
+});

@@ -105,3 +105,48 @@ describe('despite "order: start-first", a service stops first', () => {
     );
   });
 });
+
+test("a store is protected at its image's volume, even if the path suggests other files", () => {
+  const services = { db: { ...store, image: 'app:2', expose: [5432], ...volume('data', '/etc/db') } };
+  const running = { a: [{ ...original, project: 'old', mounts: { '/etc/db': 'shop_data' } }] };
+  const refusalWith = (path: string) => plan({ services, running, imageVolumes: [path] }).refusal;
+  expect([refusalWith('/etc/db'), refusalWith('/data')]).toEqual([
+    expect.stringContaining('would write to shop_data'),
+    '',
+  ]);
+});
+
+test('a rollout does not start a store beside its former self without replicas, despite a confirmation', () => {
+  const services = { main: store, db: { ...store, scale: 0 } };
+  expect(plan({ services, running: { a: [original] }, rollout: 'main a', confirm: ['main'] }).refusal).toContain(
+    'while db still does. If you have renamed the service',
+  );
+});
+
+test("the removal of a former service does not excuse another project's store of the same name", () => {
+  const running = { a: [original, { ...original, name: 'old-db-1', project: 'old' }] };
+  expect(plan({ services: { main: store }, running, removal: 'orphans' }).refusal).toContain(
+    'db of the project old still does',
+  );
+});
+
+test.each(['shop-worker-1', 'shop-db-2'])(
+  'a renamed store cannot roll back to its former self, also beside the stateless %s',
+  (name) => {
+    const { steps } = plan({ services: { main: store }, running: { a: [original, { name }] }, removal: 'orphans' });
+    expect(steps.slice(0, steps.indexOf('up'))).toContainEqual(expect.stringMatching(/^remove a shop-db-1/));
+  },
+);
+
+test('a second server that the file declares gets a warning only for the same volume', () => {
+  const planWith = (source: string) =>
+    plan({
+      services: { db: { ...store, tmpfs: '/tmp' }, main: { ...store, ...volume(source), tmpfs: '/tmp' } },
+      running: { a: [original] },
+    });
+  expect(planWith('data')).toMatchObject({
+    refusal: '',
+    warning: expect.stringContaining('db and main share shop_data'),
+  });
+  expect(planWith('other').warning).toBe('');
+});
