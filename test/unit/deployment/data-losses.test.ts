@@ -83,7 +83,7 @@ describe('the remedy for a relative path', () => {
   });
 
   test.each([
-    [{}, 'State the roles of the other paths first'],
+    [{}, 'State the roles of the other paths first:\n  x-portolan: { paths: { ./data: data } }'],
     [{ './data': 'data' }, 'add --confirm-volumes=db'],
   ])('is a confirmation only if that cannot turn the path into a copy (roles: %j)', (roles, advice) => {
     const sample = {
@@ -336,4 +336,11 @@ test('a trial gets the anonymous volume that the file declares', () => {
   expect(change({ volumes: [{ type: 'volume', target: '/data' }] }, container).steps).toContain(
     `trial shop-db-trial ${anonymous}:/data`,
   );
+});
+
+test('a confirmed removal of an instance names its data, and the new host if there is one', () => {
+  const warningFor = (...hosts: string[]) =>
+    change(on(...hosts), {}, { running: { a: [db], b: [db] }, confirm: ['db'] }).warning;
+  expect(warningFor('a')).toContain('db on b keeps /data in shop_data, which would not move to a.');
+  expect(warningFor('a', 'c')).toContain('db on b keeps /data in shop_data, which would not move to c.');
 });

@@ -118,3 +118,17 @@ test('a copy gets a file or a directory as the mount point of each inner mount',
     `create_mount_points a portolan ${directory} ${['a', 'b/', 'c'].map((part) => `${digests[0]}/${part}`).join(' ')}`,
   );
 });
+
+test('a config is mounted from its copy', () => {
+  const sample = {
+    services: { db: { configs: [{ source: 'main' }] } },
+    topLevel: { configs: { main: { file: './db.conf' } } },
+  };
+  expect(additions(sample)['a']).toHaveProperty('configs', { main: { file: copy } });
+});
+
+test.each(['macvlan', 'ipvlan'])('a service on a network with the driver %s gets no addition', (driver) => {
+  expect(
+    additionsOf({ expose: [80], networks: { lan: null } }, { topLevel: { networks: { lan: { driver } } } }),
+  ).toEqual({});
+});

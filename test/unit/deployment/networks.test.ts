@@ -115,3 +115,8 @@ test("Traefik's tag is also noticed for one port, and for a port that its real b
   const deployed = derived({ services, running: { a: [web] }, sections: { 'services a': JSON.stringify([row]) } });
   expect(verify(deployed).warning).toContain('SERVICE_CLUSTER_PORTS: "81"');
 });
+
+test("a dependency on another host is refused if it is called by its container's name", () => {
+  const services = { web: { ...dependent, environment: { DB_HOST: 'pg' } }, db: { ...db, container_name: 'pg' } };
+  expect(planDerived({ services }).refusal).toContain('web on a calls pg, which leads to db only on b');
+});

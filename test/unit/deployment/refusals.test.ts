@@ -386,10 +386,10 @@ describe('the project and its hosts', () => {
     expect(plan({ services, running: { a: [other, { ...web, port: 80 }] } }).warning).not.toContain('blog');
   });
 
-  test('a migration with a restart policy is refused', () => {
+  test.each(['always', 'unless-stopped'])('a migration with the restart policy %s is refused', (restart) => {
     const services = {
       web: { ...on('a'), ...needs('migrate', { condition: 'service_completed_successfully' }) },
-      migrate: { ...on('a'), restart: 'always' },
+      migrate: { ...on('a'), restart },
     };
     expect(refusalOf({ services })).toContain('restart: "no"');
   });

@@ -84,3 +84,11 @@ test.each<[string, number, Partial<SampleContainer>]>([
   });
   expect(only(steps, 'keep', 'up')).toEqual(['up']);
 });
+
+test.each<Partial<SampleContainer>>([{ status: 'exited' }, { check: 'drained' }])(
+  'the repair of a replica with %j leaves its verdict to the verification',
+  (state) => {
+    const sample = { ...pair({ ...state, verdict: { state: 'running' } }), sections: { version: '5' } };
+    expect(plan(sample).steps).toContain('tolerate faults');
+  },
+);

@@ -258,3 +258,14 @@ test('a replacement waits for the check of a single port', () => {
   const services = { web: { ...on('a'), labels: { SERVICE_80_CHECK_HTTP: '/' } } };
   expect(plan({ services, running: { a: [{ ...web, isOutdated: true }] } }).steps).toContain('await registered 0');
 });
+
+test('the verification fails while a worker is still on its former host', () => {
+  expect(verify({ services: { web: on('b') }, running: { a: [{ name: web.name }] } }).refusal).toContain(
+    'would have this action: move from a',
+  );
+});
+
+test("the agent's result of a healthcheck takes precedence over Docker's", () => {
+  const running = { a: [{ ...web, health: 'healthy', verdict: { state: 'running', health: 'unhealthy' } }] };
+  expect(verify({ services: { web: { ...on('a'), ...called } }, running }).steps).toEqual(['await registered 0']);
+});

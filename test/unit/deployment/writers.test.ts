@@ -22,6 +22,7 @@ describe('a store beside the container of another project', () => {
     ["has another store's image", {}, { image: 'postgis/postgis' }],
     ['was built by Compose', {}, { image: 'old-db' }],
     ['has the enclosing directory', volume('/srv/db/17', '/data/17'), { mounts: { '/data': '/srv/db' } }],
+    ['has an inner directory', volume('/srv/db'), { mounts: { '/data/17': '/srv/db/17' } }],
   ])('is refused if that %s', (_, service, container) => {
     expect(beside(service, container).refusal).toContain(
       `${risk}. If you have renamed the project, remove its former containers`,
