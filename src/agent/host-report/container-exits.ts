@@ -61,7 +61,7 @@ export interface ExitHistory {
   readonly keepsCrashing: boolean;
 }
 
-/** The monotonic times of the events that can explain a container's next exit, in ms. */
+/** The events that can explain a container's next exit. Times are monotonic, in ms. */
 interface Signals {
   startMs?: number;
   /** The start on the engine's clock, which a delay of the events does not affect. */
@@ -69,6 +69,8 @@ interface Signals {
   stopMs?: number;
   killMs?: number;
   memoryMs?: number;
+  /** The services that it had when it last left a network. */
+  services?: readonly string[];
 }
 
 interface Entry {
@@ -126,6 +128,7 @@ export class ContainerExits implements Indexed {
 
   /** Records an event. It must be called before the registrator reacts, while the services are still registered. */
   record({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes }, timeNano }: EngineEvent): void {
+    if (type === 'network' && action === 'disconnect') this.#disconnected(attributes['container'] ?? '');
     if (type !== 'container') return;
     const nowMs = this.#clock.monotonicMs();
     const engineMs = Number(timeNano) / nsPerMs;
@@ -157,6 +160,12 @@ export class ContainerExits implements Indexed {
     }
   }
 
+  /** An exiting container leaves its networks first, so the registrator can remove its services before the exit's event. */
+  #disconnected(id: string): void {
+    const services = this.#containers.servicesOf(id);
+    if (services.length > 0) this.#note(id, { services: [...new Set(services)].slice(0, servicesMax) });
+  }
+
   #note(id: string, signals: Signals): void {
     this.#signals.set(id, { ...this.#signals.get(id), ...signals });
   }
@@ -175,6 +184,7 @@ export class ContainerExits implements Indexed {
     this.#forget(id);
     const known = [
       this.#containers.servicesOf(id),
+      signals.services ?? [],
       previous?.exit.services ?? [],
       labelledServices(attributes, this.#containers.labelNamespace),
       deployedServices(attributes),

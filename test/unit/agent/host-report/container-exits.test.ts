@@ -93,3 +93,15 @@ test('a container that exits before it is registered is listed only if a label n
   expect(await play('die 1', { services: [] })).toEqual([]);
   expect(await play('die 1', { services: [], labels: { ...labels, 'com.docker.compose.oneoff': 'True' } })).toEqual([]);
 });
+
+test('a crash is listed even if the services were deregistered after the container had left its network', () => {
+  const services = ['orders'];
+  const exits = new ContainerExits(new VirtualClock(), { ...containersWith([]), servicesOf: () => [...services] });
+  const [container, times] = ['a'.repeat(64), { time: 0, timeNano: '0' }];
+  for (const ID of ['front', 'back']) {
+    exits.record({ Type: 'network', Action: 'disconnect', Actor: { ID, Attributes: { container } }, ...times });
+    services.length = 0;
+  }
+  exits.record({ Type: 'container', Action: 'die', Actor: { ID: container, Attributes: { exitCode: '1' } }, ...times });
+  expect(exits.current).toMatchObject([{ services: ['orders'], cause: 'crashed' }]);
+});
