@@ -54,11 +54,11 @@ retry() {
 }
 
 imds_request() {
-  curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused \
+  curl -sSf --noproxy '*' --connect-timeout 2 -m 5 --retry 5 --retry-connrefused \
     "http://$metadata_address/latest/$1" "${@:2}"
 }
 instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
-local_api() { curl -sSf --noproxy '*' --max-time 5 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
+local_api() { curl -sSf --noproxy '*' -m 5 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
 
 # The Amazon Linux 2 image does not include the AWS CLI.
 aws_cli() {
@@ -172,8 +172,7 @@ configure_agent() {
     recursors=$(awk '$1 == "nameserver" && $2 ~ /^[0-9.]+$/ && $2 !~ /^127\./ { printf "\"%s\",", $2 }' /etc/resolv.conf)
     : "${recursors:=\"$vpc_resolver\"}"
   fi
-  mkdir -p /etc/portolan
-  cat >/etc/portolan/00-instance.hcl <<END
+  install -D -m 644 /dev/stdin /etc/portolan/00-instance.hcl <<END
 node_name = "$name"
 leave_on_terminate = true
 ui = true
@@ -183,7 +182,6 @@ registrator {
   deregister_on_stop = true
 }
 END
-  chmod 644 /etc/portolan/00-instance.hcl
 }
 
 # The secret goes directly into a file, so it appears in no variable, command line or log.
@@ -246,8 +244,8 @@ define_container() {
     agent+=(-client "127.0.0.1 $gateway")
   else
     run+=(
-      -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-      -p={8301:8301,127.0.0.1:8600:8600,"$gateway:53:8600"}{,/udp}
+      -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
+      -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
     )
     agent+=(-client 0.0.0.0)
   fi
@@ -299,7 +297,7 @@ is_ready() {
     [[ $(local_api 8500 status/leader) == *:* ]]
   fi
 }
-is_crashing() { [ "$(docker container inspect -f '{{.RestartCount}}' "$container")" -gt 2 ]; }
+is_crashing() { [ "$(docker inspect -f '{{.RestartCount}}' "$container")" -gt 2 ]; }
 is_ready_or_crashing() { is_ready || is_crashing; }
 is_registered() { local_api 51678 metadata | grep '"ContainerInstanceArn":"arn:'; }
 

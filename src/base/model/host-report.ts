@@ -195,7 +195,8 @@ export function reportAbout<R extends HostReport>(report: R, name: string): R {
   const matches = (each: string): boolean => mayBelongTo(name, each);
   const exits = report.exits.filter(({ container, services }) => [container, ...services].some(matches));
   const exited = new Set(exits.map(({ id }) => id));
-  const containers = report.containers.filter((each) => exited.has(each.id) || namesOf(each).some(matches));
+  const named = report.containers.filter((each) => exited.has(each.id) || namesOf(each).some(matches));
+  const containers = named.length > 0 ? named : unregisteredFamily(report.containers, name);
   const serviceIds = new Set(containers.flatMap(({ services }) => services.map(({ id }) => id)));
   const changes = report.changes.filter(({ service, serviceId }) => serviceIds.has(serviceId) || matches(service));
   const ids = new Set(containers.map(({ id }) => id));
@@ -208,6 +209,12 @@ export function reportAbout<R extends HostReport>(report: R, name: string): R {
     report.containers.filter(({ id }) => !ids.has(id)),
   );
   return { ...report, containers: [...containers, ...siblings], exits, changes, ...(deployed && { deployed }) };
+}
+
+/** A task that fails before its registration is known only by its family. */
+function unregisteredFamily(containers: readonly ReportedContainer[], name: string): readonly ReportedContainer[] {
+  const family = containers.filter(({ ecs }) => ecs?.family.toLowerCase() === name.toLowerCase());
+  return family.every(({ services }) => services.length === 0) ? family : [];
 }
 
 /**

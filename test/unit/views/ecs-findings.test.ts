@@ -126,3 +126,10 @@ test('the progress of a deployment lists the newest revision first', () => {
   );
   expect(describeRevisions([instance({})])).toBe('');
 });
+
+test("a family's name finds a task that has never been registered, but no helper of a registered one", () => {
+  const unstarted = { ...stopped, startError: 'no such file' };
+  const about = reportAbout(report({ containers: [unstarted] }), 'shop');
+  expect(absenceFindings('shop', [about], [], nowMs)).toMatchObject([{ code: 'container_start_failed' }]);
+  expect(reportAbout(report({ containers: [stopped, running] }), 'shop').containers).toEqual([running]);
+});

@@ -46,7 +46,7 @@ export function selectInstances(
     (it) => belongsTo(name, it) && (isVirtual || it.Service.Service.toLowerCase() === name.service),
   );
   const described = named.map((instance) => describeInstance(instance, virtualAddress));
-  if (!isVirtual || port === undefined) return described;
+  if (!isVirtual || port === undefined) return withoutRepeatedTasks(described);
   const candidates = portRulesOf(name, named).map((rule, index) => ({ ...rule, ...described[index]! }));
   type Candidate = (typeof candidates)[number];
   const reached = (choose: (group: readonly Candidate[]) => readonly Candidate[]): ReadonlySet<Candidate> =>
@@ -58,9 +58,17 @@ export function selectInstances(
     );
   const used = reached((group) => group.filter(({ isUsed }) => isUsed));
   const possible = reached((group) => group);
-  return candidates
+  const selected = candidates
     .filter((each) => used.has(each) || possible.has(each))
     .map((each) => ({ ...each, isUsed: used.has(each) }));
+  return withoutRepeatedTasks(selected);
+}
+
+/** The virtual name of an ECS family covers both a task's service `FAMILY-PORT` and its alias `FAMILY`. */
+function withoutRepeatedTasks(selected: readonly SelectedInstance[]): readonly SelectedInstance[] {
+  const metas = selected.map(({ instance }) => readServiceMeta(instance.Service.Meta));
+  const withService = new Set(metas.filter((meta) => !meta.isOptionalAlias).map(({ container }) => container));
+  return selected.filter((_, index) => !(metas[index]!.isOptionalAlias && withService.has(metas[index]!.container)));
 }
 
 function describeInstance(instance: Instance, virtualAddress: VirtualAddress | undefined): SelectedInstance {

@@ -9,6 +9,7 @@ import {
   containerName,
   ecsLabels,
   hasHealthcheck,
+  isInEcsTask,
   labelsOf,
   networkModeOf,
 } from '../engine/container-facts.ts';
@@ -121,7 +122,11 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   };
   const routedPorts = isUnnamed ? [] : labelTags.routedPorts;
   const found = yield* findCandidatesSliced(facts, settings.engine.podman, portSettings, routedPorts);
-  if ('refused' in found) return none(found.refused);
+  if ('refused' in found) {
+    // ECS allows no port mappings in the network mode none, so only a label shows that such a task expects calls.
+    const isBatchTask = isInEcsTask(inspect) && networkModeOf(inspect) === 'none' && variables.all().length === 0;
+    return none({ ...found.refused, meant: found.refused.meant || isBatchTask || isIgnored(general) });
+  }
 
   notes.addAll(found.notes);
   const candidates = [...found.candidates, ...found.additional];

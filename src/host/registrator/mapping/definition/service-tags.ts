@@ -15,10 +15,6 @@ export function serviceTags(
   draft: ServiceDraft,
   network: string,
 ): { tags: string[]; decision: Decision } {
-  if (draft.isOptionalAlias) {
-    const because = 'this alias has no tags, so that a selection by tag finds the port only once';
-    return { tags: [], decision: { what: 'tags', value: '', because, set: [] } };
-  }
   const { applied } = draft;
   const protocol = protocolOf(draft);
   const tagVariable = applied.get('tags');
@@ -40,6 +36,12 @@ export function serviceTags(
     ...fromSettings.slice(0, tagsPerServiceMax),
     ...copied,
   ]);
+  if (draft.isOptionalAlias) {
+    // Traefik's default route to the alias would bypass the settings of the main service, such as its authentication.
+    const tags = withoutTraefikRoutes(all.filter(isTraefikTag));
+    const because = "this alias lacks its service's tags, so that a selection by tag finds the port only once";
+    return { tags, decision: { what: 'tags', value: tags.join(','), because, set: [] } };
+  }
   const tags = draft.isFamilyAlias ? withoutTraefikRoutes(all) : all;
   for (const tag of tags) {
     const problem = serviceTagDnsProblem(tag);
@@ -75,8 +77,10 @@ export function serviceTags(
   return { tags, decision };
 }
 
+const isTraefikTag = (tag: string): boolean => tag.startsWith('traefik.');
+
 /** Traefik drops a router that two services define differently, so an alias that no label requests must define none. */
 function withoutTraefikRoutes(tags: readonly string[]): string[] {
-  const others = tags.filter((tag) => !tag.startsWith('traefik.'));
+  const others = tags.filter((tag) => !isTraefikTag(tag));
   return others.length === tags.length ? others : [...others, 'traefik.enable=false'];
 }

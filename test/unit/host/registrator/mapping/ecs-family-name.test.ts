@@ -148,3 +148,19 @@ test.each<[string, ContainerSpec, string, string]>([
   expect(namesOf(mappings)).toEqual([ofNginx, ofApp]);
   expect(mappings[0]!.services[0]!.id).toBe('reghost:nginx:80');
 });
+
+test.each(['traefik.enable=false', 'traefik.http.routers.shop.middlewares=login'])(
+  'the alias without a port suffix gives Traefik no default route past the tag %s',
+  (tag) => {
+    const [web] = mapTask([oneMapping({ SERVICE_TAGS: `metrics,${tag}` })]);
+    expect(web!.services[1]!.definition).toMatchObject({ name: 'shop', tags: ['traefik.enable=false'] });
+  },
+);
+
+test.each([
+  [{}, true],
+  [{ SERVICE_NAME: 'shop', SERVICE_IGNORE: 'true' }, true],
+  [{ SERVICE_NAME: 'shop' }, false],
+])('a task without a network and with the labels %j is skipped on purpose: %s', (labels, meant) => {
+  expect(mapTask([container('batch', { mode: 'none', labels })])[0]!.skipped).toMatchObject([{ meant }]);
+});
