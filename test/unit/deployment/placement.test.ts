@@ -64,7 +64,7 @@ describe('a job with a volume', () => {
 
 describe('a one-off task', () => {
   const run = (sample: Sample) =>
-    plan({ ...sample, rollout: 'db' }, (report, request) => planTask(report, { ...request, isTask: true }));
+    plan({ rollout: 'db', ...sample }, (report, request) => planTask(report, { ...request, isTask: true }));
 
   test.each([
     [{}, 'c'],
@@ -81,6 +81,12 @@ describe('a one-off task', () => {
     expect(run({ services, sections: { 'unreachable c': '' } }).refusal).toContain('db has no host that responds');
     expect(run({ services, sections: { 'dry-run c': 'Network shop_default Removed' } }).refusal).toContain(
       'network shop_default have changed',
+    );
+  });
+
+  test('is refused on an unknown host', () => {
+    expect(run({ services: { db: on('a') }, rollout: 'db d' }).refusal).toContain(
+      'The host d in the arguments is not in',
     );
   });
 
