@@ -38,9 +38,7 @@ interface InspectedContainer {
     readonly Health?: { readonly Status: string; readonly FailingStreak?: number } | null;
   };
   readonly mounts: readonly (EngineMount & { readonly Name?: string; readonly Destination: string })[] | null;
-  /** The script of version 0.4.0 reports neither this nor the ports. */
-  readonly dns?: readonly string[] | null;
-  /** The keys are the container's ports, such as `80/tcp`. */
+  /** The keys are the container's ports, such as `80/tcp`. The script of version 0.4.0 omits them. */
   readonly ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
 }
 
@@ -101,8 +99,6 @@ export interface Container {
   readonly mounts: readonly ContainerMount[];
   /** The fixed host ports, such as `8080/tcp`. */
   readonly hostPorts: readonly string[];
-  /** The first address of its own setting `dns`. */
-  readonly resolver: string | undefined;
   readonly isRegistered: boolean;
   readonly portOrigin: ReturnType<typeof portOriginOf>;
   /** The private ports that are in service. */
@@ -294,7 +290,6 @@ function containerOf(
     hostPorts: Object.entries(inspected.ports ?? {}).flatMap(([port, bindings]) =>
       (bindings ?? []).flatMap(({ HostPort }) => (isFixedPort(HostPort) ? `${HostPort}/${port.split('/')[1]}` : [])),
     ),
-    resolver: inspected.dns?.[0],
     isRegistered: rows.length > 0,
     portOrigin: portOriginOf(inspected.configFiles ?? ''),
     privatePorts: rows
