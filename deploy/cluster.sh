@@ -179,7 +179,7 @@ container_directory() {
 in_agent_directory() {
   local path
   path=$(container_directory "$1" </dev/null) || die "cannot run 'docker' on $1 over SSH"
-  [ "$path" != none ] || die "Compose did not start the container portolan on $1. Remove that container first."
+  [ "$path" != none ] || die "$1 has a container named portolan that was started without Compose. Remove that container first."
   run_over_ssh "$1" "set -e; umask 077; directory=\$1
     if ! { mkdir -p \"\$directory\" && cd \"\$directory\" && [ -w . ]; } 2>/dev/null; then
       echo \"$program: the agent on $1 is installed in \$directory. Log in as the owner of that directory.\" >&2
