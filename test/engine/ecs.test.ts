@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { InstanceSystem, openFilesMax } from './ecs/support/instance-system.ts';
-import { createRequestOf, metadataFileName, shippedDefinition } from './ecs/support/task-container.ts';
+import { createRequestOf, metadataFileName, shippedDefinition } from '../helpers/mocks/ecs-task-container.ts';
 import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { EcsInstance, instanceAddress, instanceName, joinString, serverAddress } from './ecs/support/ecs-instance.ts';

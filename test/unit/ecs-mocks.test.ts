@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ContainerInspect } from '../../src/base/interfaces/index.ts';
 import { belongsToEcsTask } from '../../src/base/lib/index.ts';
 import { snapshotOf } from '../../src/host/environment/ecs/docker-api-conversion.ts';
-import { createRequestOf } from '../engine/ecs/support/task-container.ts';
+import { createRequestOf } from '../helpers/mocks/ecs-task-container.ts';
 import { definedNameOf, metadataDirectoryOf, taskMetadataOf } from '../helpers/mocks/ecs-documents.ts';
 import { recordedContainers, recording } from '../helpers/mocks/ecs-recordings.ts';
 import { MockEcsAgent } from '../helpers/mocks/mock-ecs-agent.ts';

@@ -16,7 +16,7 @@ import { pollCommand } from '../support/poll-command.ts';
 import { ContainerInstance } from './support/container-instance.ts';
 import type { Task } from './support/ecs-agent-mock.ts';
 import { registryHost, registryPassword } from './support/registry-mock.ts';
-import { shippedDefinition, type TaskDefinition } from './support/task-container.ts';
+import { shippedDefinition, type TaskDefinition } from '../../helpers/mocks/ecs-task-container.ts';
 import { externalAddress, servicesAddress, Vpc, vpcCidr } from './support/vpc.ts';
 
 const run = promisify(execFile);

@@ -28,7 +28,7 @@ async function readsFor(size: Size): Promise<number> {
 test.each<[string, Partial<Size>]>([
   ['services and hosts', { services: 20, hosts: 12 }],
   ['replicas on further hosts', { hostsPerService: 8, hosts: 12 }],
-])('four times the %s need at most four times the reads', async (_, change) => {
+])('four times the %s need at most four times the reads', { tags: 'ci' }, async (_, change) => {
   const [before, after] = [await readsFor(usual), await readsFor({ ...usual, ...change })];
   expect(after).toBeGreaterThan(before);
   expect(after).toBeLessThanOrEqual(4 * before);

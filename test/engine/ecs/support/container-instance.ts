@@ -8,7 +8,7 @@ import { EcsAgentMock } from './ecs-agent-mock.ts';
 import { InstanceSystem } from './instance-system.ts';
 import { buffered, type Closable, serveHttp } from './namespace-sockets.ts';
 import { registryHost, registryPassword } from './registry-mock.ts';
-import { taskEndpointAddress } from './task-container.ts';
+import { taskEndpointAddress } from '../../../helpers/mocks/ecs-task-container.ts';
 import { servicesAddress, type Vpc } from './vpc.ts';
 
 const introspectionPort = 51_678;

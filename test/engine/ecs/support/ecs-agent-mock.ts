@@ -29,7 +29,7 @@ import {
   identityOf,
   metadataFileName,
   type TaskDefinition,
-} from './task-container.ts';
+} from '../../../helpers/mocks/ecs-task-container.ts';
 
 interface TaskContainer {
   readonly id: string;

@@ -134,7 +134,13 @@ export class AgentProcess {
       files: machine.filesFor(clock),
       processRunner: machine.programsFor(clock),
       engines: [docker.clientFor(clock, this.#exit.signal)],
-      probes: { clock, readFile: machine.readFile, interfaces: machine.interfaces, hostname: () => hostNode.name },
+      probes: {
+        clock,
+        variables: {},
+        readFile: machine.readFile,
+        interfaces: machine.interfaces,
+        hostname: () => hostNode.name,
+      },
       telemetry: { system: { resetGauge: nothing } },
       addresses: {
         nodeAddress: machine.address,

@@ -5,9 +5,9 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { region } from '../../../helpers/cloudformation.ts';
-import { repository } from '../../../helpers/engine/images/base-images.ts';
-import { ecsLabelsOf, type TaskIdentity } from '../../../helpers/mocks/ecs-documents.ts';
+import { region } from '../cloudformation.ts';
+import { repository } from '../engine/images/base-images.ts';
+import { ecsLabelsOf, type TaskIdentity } from './ecs-documents.ts';
 
 export interface ContainerDefinition {
   readonly name: string;
