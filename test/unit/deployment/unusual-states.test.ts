@@ -20,7 +20,7 @@ test('a changed config replaces all replicas, although only one of them was comp
   expect(steps).toContain('up --force-recreate');
 });
 
-test('a database that a failed drain has left out of service may have a fault while it is put back', () => {
+test('the wait for a drained database tolerates faults when the deployment resumes it', () => {
   const drained = { ...db, check: 'drained', verdict: { state: 'running' } } as const;
   const { steps } = plan({
     services: { db: { ...database, ...on('a') } },
