@@ -288,7 +288,8 @@ function parseDefinition(text = ''): ProjectDefinition {
     typeof value === 'string' ? value.replaceAll('$$', '$') : value;
   let definition: Partial<ProjectDefinition> | null = null;
   try {
-    definition = parse(text, unescape, { logLevel: 'error' });
+    // Compose prints no key twice, and the parser's check of that takes quadratic time.
+    definition = parse(text, unescape, { logLevel: 'error', uniqueKeys: false });
   } catch {
     // The parser's message is omitted, because it quotes the file.
   }

@@ -39,14 +39,14 @@ export function pathChecks(
 }
 
 /** Each service's first port comes first, so that one with a range of ports does not displace the others. */
-function targetOf(sites: readonly Site[]): string {
-  return sites
+const targetOf = memoize((sites: readonly Site[]): string =>
+  sites
     .flatMap((site) => privatePortsOf(site).map((port, rank) => ({ ...port, rank })))
     .sort((a, b) => a.rank - b.rank)
     .slice(0, portsMax)
     .map(({ service, address }) => `${service}@${address}`)
-    .join(',');
-}
+    .join(','),
+);
 
 /** Returns a container's calls that can take only this path. One of them outweighs a failure of the host's own connection. */
 function namedCallOf(situation: Situation, { from, callers, to }: Path): string {

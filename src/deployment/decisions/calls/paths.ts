@@ -22,12 +22,21 @@ export function pathsTo(
   const { services } = situation.project;
   const sites = instancesOf(situation, placements).flat();
   const callees = sites.filter(isCallee);
-  return [...groupBy(sites, ({ host }) => host.name).values()].flatMap((callers) => {
+  const networksOf = ({ service }: Site): readonly string[] => networkNamesOf(service, services);
+  // Hosts with the same networks reach the same services, so they share the search and its result.
+  const reachableByNetworks = new Map<string, readonly (readonly Site[])[]>();
+  return groupByHost(sites).flatMap((callers) => {
     const from = callers[0]!.host;
-    const networks = new Set(callers.flatMap(({ service }) => networkNamesOf(service, services)));
-    const reachable = callees.filter(
-      ({ host, service }) => host !== from && networkNamesOf(service, services).some((name) => networks.has(name)),
-    );
-    return [...groupBy(reachable, ({ host }) => host.name).values()].map((to) => ({ from, callers, to }));
+    const networks = new Set(callers.flatMap(networksOf));
+    const key = JSON.stringify([...networks].sort());
+    const reachable =
+      reachableByNetworks.get(key) ??
+      groupByHost(callees.filter((site) => networksOf(site).some((name) => networks.has(name))));
+    reachableByNetworks.set(key, reachable);
+    return reachable.filter((to) => to[0]!.host !== from).map((to) => ({ from, callers, to }));
   });
+}
+
+function groupByHost(sites: readonly Site[]): readonly (readonly Site[])[] {
+  return [...groupBy(sites, ({ host }) => host.name).values()];
 }
