@@ -135,6 +135,18 @@ test.each<[string, object, Partial<SampleContainer>, string]>([
   });
 });
 
+test.each([
+  ['its parent directory', '/var/lib'],
+  ['another directory', '/backup'],
+])('a volume that moves to the path of the data from %s is not said to have that data', (_, path) => {
+  const { refusal } = change(
+    { volumes: [{ type: 'volume', source: 'data', target: '/var/lib/data' }] },
+    { mounts: { [path]: 'shop_data', '/var/lib/data': anonymous } },
+  );
+  expect(refusal).toContain(`shop_data is mounted at ${path} on a, so it has this data only if you have copied it.`);
+  expect(commandsOf(refusal)).toContainEqual(expect.stringContaining('portolan-replaced'));
+});
+
 test('an instance with its own volume is not removed without a confirmation', () => {
   const { refusal } = change({ labels: { SERVICE_SEPARATE_VOLUMES: 'true' } }, {}, { running: { a: [db], b: [db] } });
   expect(refusal).toContain('db has a writable volume on b, whose data would not move to a');

@@ -8,6 +8,7 @@ import { hostsLine, isActive } from '../../decisions/placement/sites.ts';
 import { roleLine } from '../../input/block.ts';
 import type { Contents } from '../../input/contents.ts';
 import type { Host } from '../../input/hosts.ts';
+import { containersMounting } from '../../input/lookups.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { whenLacking } from '../../script/released-scripts.ts';
@@ -81,13 +82,29 @@ export function arrivalAdvice(from: Place, host: Host, mount: Mount, startsNow: 
   const state = stateOf(host, mount);
   // A later copy would undo the writes that follow a correct move.
   if (state === 'filled' && startsNow) return `The new container gets the data that ${name} has on ${host.name}.`;
+  const otherTarget = otherTargetOf(host, mount);
   const text = {
     empty: `${name} starts empty on ${host.name}.`,
     unknown: `${name} may start empty on ${host.name}.`,
-    filled: `${name} already has data on ${host.name}, which needs a new copy only if it is outdated.`,
+    filled:
+      otherTarget !== undefined
+        ? `${name} is mounted at ${otherTarget} on ${host.name}, so it has this data only if you have copied it.`
+        : `${name} already has data on ${host.name}, which needs a new copy only if it is outdated.`,
   }[state];
   const options = { isFile: mount.isFile === true || isAbsentFile(mount), mayBeFilled: startsNow || state !== 'empty' };
   return `${text} ${copyAdvice(from, { host, location: locationOf(host, mount) }, options)}`;
+}
+
+/**
+ * Returns where the host's containers mount a source, unless one has it at the mount's own path. A volume at
+ * /var/lib/postgresql, for example, lacks the files of the anonymous volume at /var/lib/postgresql/data.
+ */
+function otherTargetOf({ containers }: Host, { source, target }: Mount): string | undefined {
+  const targets = containersMounting(containers, source)
+    .flatMap(({ mounts }) => mounts)
+    .filter((each) => each.source === source)
+    .map((each) => each.target);
+  return targets.includes(target) ? undefined : targets[0];
 }
 
 function roleAdvice({ old, next }: ComparedChange): string {
