@@ -1,10 +1,10 @@
 // Runs random applications with plain Compose on one host and with `deploy` on two, and compares who reaches which port.
 // The callers are the application's services, another project on each host, and a machine outside of the cluster.
-import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { runSeed, seedsOf } from '../../helpers/settings.ts';
 import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import type { Machine } from '../production/machine.ts';
+import { type Access, type Caller, lostAcrossHosts } from './permitted-differences.ts';
 import { projectOf, type RandomService, randomServices, undeclaredPort } from './random-application.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
@@ -14,38 +14,9 @@ const rounds = 2;
 const callAll =
   'for target; do { echo "$target $(busybox timeout 5 busybox wget -Y off -qO- http://$target/ 2>/dev/null)"; } & done; wait';
 
-interface Caller {
-  readonly name: string;
-  /** The outside machine has no host, and only the application's containers have a service. */
-  readonly host?: 0 | 1;
-  readonly service?: RandomService;
-}
-
-/** A caller has got the response of a port, by its short name or in any way. */
-interface Access {
-  readonly caller: Caller;
-  readonly callee: RandomService;
-  readonly port: number;
-  readonly way: 'short name' | 'any way';
-}
-
 const isRemote = ({ caller, callee }: Access): boolean => caller.host !== undefined && caller.host !== callee.host;
 const textOf = ({ caller, callee, port, way }: Access): string =>
   `${caller.name} reaches ${callee.name}:${port} by ${way}`;
-
-/** The permitted differences. Each key is in the table "What changes" of docs/guides/split-compose.md. */
-const lostAcrossHosts: Readonly<Record<string, (access: Access) => boolean>> = {
-  'Only declared TCP ports are': ({ port }) => port === undeclaredPort,
-  'A caller needs a network that is not `internal`': ({ caller }) => caller.service?.networks.join() === 'inner',
-  'That address leads to it only on its own host': ({ callee, way }) =>
-    callee.binding === 'bridge' && way === 'any way',
-};
-const gainedAcrossHosts = 'A port that is published to other machines is also reachable by name';
-
-test('the manual lists each permitted difference', () => {
-  const table = /## What changes[^]*?\n## /.exec(readFileSync('docs/guides/split-compose.md', 'utf8'))![0];
-  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !table.includes(text))).toEqual([]);
-});
 
 let cluster: TwoHosts;
 let plainHost: Machine;
