@@ -85,7 +85,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
   ],
 };
 
-/** A part is a subject. It divides a tier into runs of under 45 minutes, which can use separate machines. */
+/** A part is a subject. It divides a tier into runs of under an hour, which can use separate machines. */
 const prefixesOfPart = {
   cluster: [''],
   interop: ['browser/', 'golden/', 'interop/', 'tools/'],
