@@ -4,8 +4,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { runSeed, seedsOf } from '../../helpers/settings.ts';
 import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import type { Machine } from '../production/machine.ts';
-import { type Access, type Caller, lostAcrossHosts } from './permitted-differences.ts';
-import { projectOf, type RandomService, randomServices, undeclaredPort } from './random-application.ts';
+import { type Access, type Caller, lostAcrossHosts } from '../../helpers/port-access/permitted-differences.ts';
+import {
+  projectOf,
+  type RandomService,
+  randomServices,
+  undeclaredPort,
+} from '../../helpers/port-access/random-application.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
 const timeout = 900_000;

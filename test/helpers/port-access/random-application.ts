@@ -1,5 +1,5 @@
 /** Generates an application with one service for each way to publish a port, on random networks and hosts. */
-import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
+import { SeededRandom } from '../sim/seeded-random.ts';
 
 /** Each service also listens on this port, which nothing declares. */
 export const undeclaredPort = 9100;
