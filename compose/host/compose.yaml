@@ -19,6 +19,7 @@ services:
     image: ${PORTOLAN_IMAGE:-portolan}
     container_name: portolan
     restart: unless-stopped
+    cpu_shares: 10240 # The agent answers lookups and restarts quickly on a busy host (docs/operations/sizing.md).
     network_mode: host # The node has the host's name and address. The API and the web UI listen on its loopback.
     command:
       - agent
