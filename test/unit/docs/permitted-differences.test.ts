@@ -2,7 +2,14 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { gainedAcrossHosts, lostAcrossHosts } from '../../helpers/port-access/permitted-differences.ts';
 
+const sectionOf = (page: string, heading: string): string =>
+  readFileSync(page, 'utf8')
+    .split(/^## /m)
+    .find((section) => section.startsWith(`${heading}\n`))!;
+
 test('the manual lists each difference that the comparison with plain Compose permits', () => {
-  const table = /## What changes[^]*?\n## /.exec(readFileSync('docs/guides/split-compose.md', 'utf8'))![0];
-  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !table.includes(text))).toEqual([]);
+  const tables =
+    sectionOf('docs/guides/split-compose.md', 'What changes') +
+    sectionOf('docs/reference/deployments.md', 'Differences from Compose');
+  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !tables.includes(text))).toEqual([]);
 });
