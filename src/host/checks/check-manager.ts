@@ -26,7 +26,7 @@ import type { CheckTls } from './runners/tls-options.ts';
 import { udpRunner } from './runners/udp.ts';
 import { effectiveIntervalMs, intervalMsMin, Schedule } from './schedule.ts';
 import { type Report, SharedCommands, type StoppableCheck } from './shared-commands.ts';
-import { StartWaits } from './start-wait/start-waits.ts';
+import { StartWaits } from './start-waits.ts';
 import { StatusLog } from './status-log.ts';
 import { Thresholds } from './thresholds.ts';
 import { TtlCheck } from './ttl.ts';
@@ -160,7 +160,6 @@ class CheckManager implements Checks {
     this.#startWaits = new StartWaits({
       clock: deps.clock,
       engines: deps.engines,
-      bridge: deps.options?.bridge,
       runLimited: (container, task) => this.#runLimited('docker', container, task),
     });
   }

@@ -16,7 +16,7 @@ const pauseFractionMin = 0.5;
  * quickly until it passes. The delays are short because many programs listen right after their container starts, and
  * most within a few seconds. Only delays below the check's interval are used.
  */
-const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
+export const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
 
 /**
  * The length of a time slot, in ms. Periodic runs start only at the beginning of a slot. On a host with many checks,

@@ -1,19 +1,16 @@
 // The first run of a command as root waits until a container that has just started listens on the service's port.
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ContainerInspect, DockerEngine, ExecResult } from '../../../../src/base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../../src/base/lib/index.ts';
 import { type Checks, createChecks } from '../../../../src/host/checks/index.ts';
-import { findDirectAddress, hasLocalNetworks } from '../../../../src/host/checks/start-wait/direct-address.ts';
-import { PortWatch } from '../../../../src/host/checks/start-wait/port-watch.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 type Initial = Partial<Parameters<Checks['add']>[2]>;
 
-const never = new AbortController().signal;
 const exitWith = (exitCode: number, text = ''): ExecResult => ({
   exitCode,
   output: Buffer.from(text),
@@ -27,7 +24,7 @@ const socketTable = (ports: readonly number[]): string =>
     return `${table}0: ${'0'.repeat(24)}01000000:${hexPort} ${'0'.repeat(32)}:0000 0A 0\n`;
   }, 'sl local_address\n');
 
-/** The container has no address, so the agent reads its sockets. */
+/** The container is on the host's network, so the agent could connect to its ports. */
 function setUp(changes: { user?: string; ageMs?: number; hasRunBefore?: boolean; hasGrep?: boolean } = {}) {
   const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
   const container = { user: '', ageMs: 0, hasRunBefore: false, hasGrep: true, isBusy: false, exitCode: 2, ...changes };
@@ -35,15 +32,18 @@ function setUp(changes: { user?: string; ageMs?: number; hasRunBefore?: boolean;
   let startedMs = clock.wallMs() - container.ageMs;
   /** The times of the command's runs since the container's start, in ms. */
   const runs: number[] = [];
+  /** The times at which the agent has read the sockets, in ms. */
+  const reads: number[] = [];
   const inspectContainer = vi.fn(async (): Promise<ContainerInspect> => {
     const FinishedAt = container.hasRunBefore ? new Date(startedMs).toISOString() : '0001-01-01T00:00:00Z';
     const State = { Running: true, StartedAt: new Date(startedMs).toISOString(), FinishedAt };
-    return { Id: 'c1', State, Config: { User: container.user } };
+    return { Id: 'c1', State, Config: { User: container.user }, HostConfig: { NetworkMode: 'host' } };
   });
   const engine: Partial<DockerEngine> = {
     inspectContainer,
     info: vi.fn().mockResolvedValue({}),
     exec: async (_id, { argv }) => {
+      if (argv[0] === 'grep') reads.push(clock.wallMs() - startedMs);
       if (argv[0] === 'grep' && container.isBusy) return { ...exitWith(0), timedOut: true };
       if (argv[0] === 'grep') return container.hasGrep ? exitWith(0, socketTable(ports)) : exitWith(127);
       runs.push(clock.wallMs() - startedMs);
@@ -71,7 +71,7 @@ function setUp(changes: { user?: string; ageMs?: number; hasRunBefore?: boolean;
     runs.length = 0;
     add('a');
   };
-  return { clock, container, ports, runs, inspectContainer, checks, defaults, add, restart };
+  return { clock, container, ports, runs, reads, inspectContainer, checks, defaults, add, restart };
 }
 
 test.each(['', 'root', '0:1000'])('a command as the user %j runs once the port listens', async (user) => {
@@ -173,50 +173,27 @@ test('the limit also applies if the engine does not respond', async () => {
   expect(runs).toEqual([3000]);
 });
 
-test('any number of probes open one connection, and a refusal causes no exec', async () => {
-  let connections = 0;
-  const server = createServer((socket) => {
-    connections++;
-    socket.end();
-  });
+test('the sockets are read at the times of the quick retries', async () => {
+  const { clock, reads, add } = setUp();
+  add('a');
+  await clock.advance(20_000);
+  expect(reads).toEqual([0, 250, 1250, 3250, 7250]);
+});
+
+test('the wait opens no connection, which would end a server that accepts only one', async () => {
+  const callers: (number | undefined)[] = [];
+  const server = createServer((socket) => callers.push(socket.remotePort) && socket.end());
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const readListeners = vi.fn();
-  const watch = new PortWatch({ clock: new VirtualClock(), address: '127.0.0.1', readListeners });
-  const states = await Promise.all([1, 2, 3].map(() => watch.probe([port], never)));
-  expect(states).toEqual(['listening', 'listening', 'listening']);
-  await vi.waitFor(() => expect(connections).toBeGreaterThan(0));
-  await once(server.close(), 'close');
-  expect(connections).toBe(1);
-
-  const later = new PortWatch({ clock: new VirtualClock(), address: '127.0.0.1', readListeners });
-  expect(await later.probe([port], never)).toBe('closed');
-  expect(readListeners).not.toHaveBeenCalled();
-});
-
-test.each([
-  ['bridge', undefined, '172.18.0.5'],
-  ['bridge', ['172.19.0.1'], '172.19.0.5'],
-  ['bridge', ['172.17.0.1'], undefined],
-  ['host', undefined, '127.0.0.1'],
-  ['host', ['172.19.0.1'], undefined],
-])('in the mode %s, an agent with the gateways %j connects to %s', (NetworkMode, gateways, address) => {
-  const Networks = {
-    overlay: { IPAddress: '10.0.1.5' },
-    first: { IPAddress: '172.18.0.5', Gateway: '172.18.0.1' },
-    second: { IPAddress: '172.19.0.5', Gateway: '172.19.0.1' },
-  };
-  const inspect = { Id: 'c1', HostConfig: { NetworkMode }, NetworkSettings: { Networks } };
-  expect(findDirectAddress(inspect, gateways && { hostAddresses: () => gateways })).toBe(address);
-});
-
-test.each([
-  [{}, undefined, process.platform === 'linux'],
-  [{}, '10.0.0.12', false],
-  [{ SecurityOptions: ['name=rootless'] }, undefined, false],
-  [{ OperatingSystem: 'Docker Desktop' }, undefined, false],
-])('the networks of an engine with %j at the remote address %s are local: %s', async (info, remote, isLocal) => {
-  const engine: Partial<DockerEngine> = { info: vi.fn().mockResolvedValue(info), remoteAddress: async () => remote };
-  expect(await hasLocalNetworks(engine as DockerEngine, never)).toBe(isLocal);
+  const { clock, ports, runs, add } = setUp();
+  ports.push(port);
+  add('a', { containerPort: port });
+  await clock.advanceUntil(() => runs.length > 0, 10_000);
+  // The server accepts its connections in order, so an earlier one would be listed before this one.
+  const client = connect(port, '127.0.0.1');
+  await once(client, 'connect');
+  const { localPort } = client;
+  await once(client.resume(), 'close');
+  expect(callers).toEqual([localPort]);
 });

@@ -1,28 +1,22 @@
 /**
  * Delays the first run of a command in a container that has just started, until its program listens. A command that runs
  * as root can otherwise create a file before the program does, which then cannot open it after it has changed its user.
+ * The agent reads the container's sockets instead of connecting, because a connection ends a server that accepts only one.
  */
-import { type Clock, type ContainerInspect, type DockerEngine, sleep } from '../../../base/interfaces/index.ts';
-import { BoundedMap, hashName, listenersIn, waitAtMost, withTimeout } from '../../../base/lib/index.ts';
-import { readOwnSocketTables } from '../../registrator/index.ts';
-import type { BridgeNetwork } from '../bridge-advice.ts';
-import { findEngine } from '../runners/docker.ts';
-import { findDirectAddress, hasLocalNetworks } from './direct-address.ts';
-import { PortWatch } from './port-watch.ts';
+import { type Clock, type ContainerInspect, type DockerEngine, sleep } from '../../base/interfaces/index.ts';
+import { BoundedMap, hashName, listenersIn, waitAtMost, withTimeout } from '../../base/lib/index.ts';
+import { readOwnSocketTables } from '../registrator/index.ts';
+import { findEngine } from './runners/docker.ts';
+import { eagerWaitsMs } from './schedule.ts';
 
 /** The wait ends this long after the container's start at the latest, in ms, because some programs never open the port. */
 const waitMsMax = 10_000;
-/** The pause between two probes is this share of the time already waited, so that a quick start is noticed quickly. */
-const pauseShare = 0.25;
-const pauseMsMin = 2;
-const pauseMsMax = 250;
 /** The number of containers whose history is kept. It outlives their checks, which a restart of a container removes. */
 const containersMax = 1_024;
 
 interface StartWaitsDeps {
   readonly clock: Clock;
   readonly engines: readonly DockerEngine[];
-  readonly bridge: BridgeNetwork | undefined;
   /** Runs a task within the concurrency limit of commands. */
   readonly runLimited: <T>(container: string, task: () => Promise<T>) => Promise<T>;
 }
@@ -50,13 +44,11 @@ interface ContainerHistory {
   isComplete: boolean;
   /** The request in progress, which the container's checks share. */
   inspecting?: Promise<Inspected> | undefined;
-  run?: { readonly startedAt: string; readonly watch: PortWatch };
 }
 
 interface Inspected {
   readonly engine: DockerEngine;
   readonly inspect: ContainerInspect;
-  readonly isLocal: boolean;
 }
 
 export interface StartWait {
@@ -68,7 +60,6 @@ export interface StartWait {
 export class StartWaits {
   readonly #deps: StartWaitsDeps;
   readonly #containers = new BoundedMap<ContainerHistory>({ entriesMax: containersMax });
-  readonly #isLocal = new Map<DockerEngine, Promise<boolean>>();
 
   constructor(deps: StartWaitsDeps) {
     this.#deps = deps;
@@ -106,8 +97,8 @@ export class StartWaits {
     const { clock } = this.#deps;
     const beginMs = clock.monotonicMs();
     container.inspecting ??= this.#inspect(container.id).finally(() => (container.inspecting = undefined));
-    const inspected = await container.inspecting;
-    const { State: state, Config: config } = inspected.inspect;
+    const { engine, inspect } = await container.inspecting;
+    const { State: state, Config: config } = inspect;
     const remainingMs = Date.parse(state?.StartedAt ?? '') + limitMs - clock.wallMs();
     if (state?.Running !== true || !(remainingMs > 0) || !isRoot(config?.User ?? '')) return;
     // The engine reports year 1 for a container that has never exited.
@@ -115,14 +106,28 @@ export class StartWaits {
     container.isComplete ||= !hasRunBefore;
     if (!container.isComplete) return;
 
-    const watch = this.#watchOf(container, inspected);
     // The engine's clock may be ahead of the agent's.
     const endMs = Math.min(beginMs + limitMs, clock.monotonicMs() + remainingMs);
-    while (clock.monotonicMs() < endMs && (await watch.probe([...ports], signal)) === 'closed') {
-      const nowMs = clock.monotonicMs();
-      const pauseMs = Math.min(pauseMsMax, endMs - nowMs, (nowMs - beginMs) * pauseShare);
-      await sleep(clock, Math.max(pauseMsMin, pauseMs), signal);
+    // The reads take the place of the command's quick retries, so they add no load and notice a start equally soon.
+    for (const pauseMs of eagerWaitsMs) {
+      if (clock.monotonicMs() + pauseMs >= endMs) break;
+      if (pauseMs > 0) await sleep(clock, pauseMs, signal);
+      if (!(await this.#isStillStarting(engine, container.id, ports, signal))) return;
     }
+    await sleep(clock, Math.max(0, endMs - clock.monotonicMs()), signal);
+  }
+
+  /** Returns false if the container listens on any of the ports, or cannot list its sockets. */
+  async #isStillStarting(
+    engine: DockerEngine,
+    id: string,
+    ports: ReadonlySet<number>,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { tables, timedOut } = await this.#deps.runLimited(id, () => readOwnSocketTables(engine, id, signal));
+    // A busy host delays the program too, so a timeout must not end the wait.
+    if (tables === undefined) return timedOut;
+    return !listenersIn(tables).some(({ protocol, port }) => protocol === 'tcp' && ports.has(port));
   }
 
   async #inspect(id: string): Promise<Inspected> {
@@ -130,43 +135,9 @@ export class StartWaits {
     const timeout = (): Error => new Error('the Docker daemon does not respond');
     return await withTimeout(clock, waitMsMax, timeout, undefined, async (signal) => {
       const engine = await findEngine(engines, id, signal);
-      const isLocal = this.#isLocal.get(engine) ?? this.#askWhetherLocal(engine, signal);
-      this.#isLocal.set(engine, isLocal);
-      return { engine, inspect: await engine.inspectContainer(id, signal), isLocal: await isLocal };
+      return { engine, inspect: await engine.inspectContainer(id, signal) };
     });
   }
-
-  /** A failed request is repeated for the next container. */
-  async #askWhetherLocal(engine: DockerEngine, signal: AbortSignal): Promise<boolean> {
-    try {
-      return await hasLocalNetworks(engine, signal);
-    } catch {
-      this.#isLocal.delete(engine);
-      return false;
-    }
-  }
-
-  #watchOf(container: ContainerHistory, { engine, inspect, isLocal }: Inspected): PortWatch {
-    const startedAt = inspect.State?.StartedAt ?? '';
-    if (container.run?.startedAt !== startedAt) {
-      const address = isLocal ? findDirectAddress(inspect, this.#deps.bridge) : undefined;
-      container.run = { startedAt, watch: createWatch(this.#deps, engine, container.id, address) };
-    }
-    return container.run.watch;
-  }
-}
-
-function createWatch(deps: StartWaitsDeps, engine: DockerEngine, id: string, address: string | undefined): PortWatch {
-  return new PortWatch({
-    clock: deps.clock,
-    address,
-    readListeners: async (signal) => {
-      const { tables, timedOut } = await deps.runLimited(id, () => readOwnSocketTables(engine, id, signal));
-      // A busy host delays the program too, so a timeout must not end the wait.
-      if (timedOut) return [];
-      return tables === undefined ? undefined : listenersIn(tables);
-    },
-  });
 }
 
 /** @param user The container's `USER[:GROUP]`, with which its commands run too. */
