@@ -74,6 +74,10 @@ member_address() {
 # Prints the lines that make an agent advertise one address and listen on one. Usage: address_lines ADVERTISE BIND
 address_lines() { printf '%s\n' "PORTOLAN_ADVERTISE_ADDR=$1 $address_mark" "PORTOLAN_BIND_ADDR=$2 $address_mark"; }
 
+# Succeeds if an agent already advertises a public address without listening on it, as behind a floating address.
+# Usage: is_forwarded ADDRESS INSTALLED_SETTINGS
+is_forwarded() { ! is_private "$1" && [[ $(advertised_in "$2") == "$1" && $2 != *"PORTOLAN_BIND_ADDR=$1 "* ]]; }
+
 address_remedy() {
   echo "If the network is a VPN, start it. Otherwise, write PORTOLAN_ADVERTISE_ADDR=ADDRESS to $directory/$1.env."
 }
@@ -116,7 +120,7 @@ choose_address() {
   is_private "$address" || say "$host: that address is public, and calls are not encrypted. See docs/guides/private-network.md."
   # Behind NAT, the agent listens on the address to which the router forwards. A private address that is only missing
   # must not make it listen on a public one.
-  if is_own_address "$host" "$address" || ! is_private "$source"; then source=$address; fi
+  if is_own_address "$host" "$address" || ! { is_private "$source" || is_forwarded "$address" "$installed"; }; then source=$address; fi
   address_lines "$address" "$source"
 }
 

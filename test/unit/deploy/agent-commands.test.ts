@@ -121,6 +121,18 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       expect(await succeeds(`upgrade ${d}`)).toContain(`Warning: PORTOLAN_ADVERTISE_ADDR of ${d} has a variable`);
     });
 
+    test('stays its own public one for listening if the agent already advertises a floating address', async () => {
+      const [host, floating] = ['203.0.113.14', '203.0.113.99'];
+      fake.addCluster({ '203.0.113.11': 'server' });
+      fake.addHost(host);
+      await succeeds(`add ${host}`);
+      // Version 0.7.0 installed this line without reading it, and kept the address on which the agent listens.
+      for (const file of [`cluster/${host}.env`, `${host}/home/agent/.env`])
+        fake.append(file, `PORTOLAN_ADVERTISE_ADDR = ${floating}\n`);
+      await succeeds(`upgrade ${host}`);
+      expect(addressesOf(host)).toEqual([floating, host]);
+    });
+
     test('is not the public one while the tunnel is down', async () => {
       fake.addCluster({ [a]: 'server' });
       fake.addHost('alias', { addresses: ['203.0.113.14'] });
