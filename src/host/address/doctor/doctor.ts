@@ -241,10 +241,10 @@ function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[]
   return [{ text: `published ports are not registered: ${missing.reason}`, fix: missing.hint }];
 }
 
-/** Separates the cause in an engine's error from its advice, which follows a full stop, a semicolon or a denied socket's URL. */
+/** Matches an engine's error that has advice, which follows a full stop, a semicolon or a denied socket's URL. */
 const adviceSeparator = /\. (?=[A-Z])|; (?=check |use |DOCKER_)|(?<=^permission denied at .+?): /;
 
-/** Returns a warning if the Docker daemon is slow or unavailable. The advice in the client's error serves as the fix. */
+/** Returns a warning if the Docker daemon is slow or unavailable. Scripts match its text, so the client's error is in the fix. */
 function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
   if (docker.state !== 'absent') return [];
   if (docker.silent)
@@ -255,12 +255,10 @@ function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
       },
     ];
   const { why } = docker;
-  const separator = adviceSeparator.exec(why);
-  const fix =
-    separator === null
-      ? 'check that Docker is running and that this user can access its socket: docker ps'
-      : why.slice(separator.index + separator[0].length);
-  return [{ text: `the Docker daemon is unavailable: ${why.slice(0, separator?.index)}`, fix }];
+  const advice = adviceSeparator.test(why)
+    ? ''
+    : '; check that Docker is running and that this user can access it: docker ps';
+  return [{ text: 'the Docker daemon is unavailable', fix: why + advice }];
 }
 
 /** Returns a warning if the task metadata is unavailable or describes a task that a sidecar does not support. */

@@ -145,8 +145,18 @@ Advertise address: 10.2.3.4
 
 describe('doctor warnings', () => {
   test.each<[string, Readonly<Record<string, string>>, DockerEngine | null, RegExp]>([
-    ['a failing engine', hostFiles, failing('socket hang up'), /^check that Docker is running.*: docker ps$/m],
-    ['a late engine', hostFiles, failing('no response; check it with "docker ps"'), /^check it with "docker ps"$/m],
+    [
+      'a failing engine',
+      hostFiles,
+      failing('socket hang up'),
+      /socket hang up; check that Docker is running.*: docker ps$/m,
+    ],
+    [
+      'a late engine',
+      hostFiles,
+      failing('no response; check it with "docker ps"'),
+      /no response; check it with "docker ps"$/m,
+    ],
     [
       'the systemd-resolved stub resolver',
       { ...hostFiles, '/etc/resolv.conf': 'nameserver 127.0.0.53' },
@@ -168,24 +178,24 @@ describe('doctor warnings', () => {
     const docker = failing('no Docker engine at unix:///var/run/docker.sock: there is no such socket. Start Docker');
     const { warnings } = await collectDoctorReport(depsOf(inContainer, docker), doctorSettings);
     expect(warnings).toContainEqual({
-      text: 'the Docker daemon is unavailable: no Docker engine at unix:///var/run/docker.sock: there is no such socket',
-      fix: 'Start Docker',
+      text: 'the Docker daemon is unavailable',
+      fix: 'no Docker engine at unix:///var/run/docker.sock: there is no such socket. Start Docker',
     });
   });
 
   test.each([
-    ['EACCES', true, /^add the socket's group with "docker run --group-add /],
-    ['EACCES', false, /^run "sudo usermod -aG docker/],
-    ['ENOENT', true, /^Start Docker, mount/],
-    ['ECONNREFUSED', false, /^Check that the daemon is running$/],
-  ])('the advice for the engine error %s (in a container: %s) is only in the fix', async (code, isInside, advice) => {
+    ['EACCES', true, /: add the socket's group with "docker run --group-add /],
+    ['EACCES', false, /: run "sudo usermod -aG docker/],
+    ['ENOENT', true, /\. Start Docker, mount/],
+    ['ECONNREFUSED', false, /\. Check that the daemon is running$/],
+  ])('the fix of the engine error %s (in a container: %s) has its advice', async (code, isInside, advice) => {
     const endpoint = { kind: 'unix', url: 'unix:///var/run/docker.sock', socketPath: '/var/run/docker.sock' } as const;
     const docker = failing(connectionErrorMessage(endpoint, code, code, isInside));
     const { warnings } = await collectDoctorReport(depsOf(inContainer, docker), doctorSettings);
-    const { text, fix } = warnings.find((it) => it.text.startsWith('the Docker daemon is unavailable'))!;
+    const { fix } = warnings.find(({ text }) => text === 'the Docker daemon is unavailable')!;
     expect(fix).toMatch(advice);
-    expect(text).toContain(endpoint.url);
-    expect(text).not.toContain(fix);
+    expect(fix).toContain(endpoint.url);
+    expect(fix).not.toContain('docker ps');
   });
 
   test('doctor warns if there is no address at all', async () => {
@@ -302,7 +312,12 @@ describe('a running agent', () => {
       return (await reportOn(depsOf(hostFiles, failing('no such socket')), body)).warnings;
     };
     expect([await warningsWith(true), await warningsWith(false)]).toMatchObject([
-      [{ text: 'the Docker daemon is unavailable: unix:///var/run/docker.sock: no such socket' }],
+      [
+        {
+          text: 'the Docker daemon is unavailable',
+          fix: expect.stringMatching(/no such socket; check .*: docker ps$/),
+        },
+      ],
       [],
     ]);
   });
