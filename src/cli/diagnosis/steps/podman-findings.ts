@@ -22,7 +22,8 @@ export function podmanIsolationOf(trace: CallTrace, observed: string): Explanati
   if (server === undefined || from.length === 0) return undefined;
   const to = bridgesOf(server);
   return {
-    code: 'caller_isolated',
+    // The cause is only inferred, so the code is that of any call whose packets are dropped.
+    code: 'caller_blocked',
     cause: `${observed} The host itself connects. ${caller.name} is attached to ${formatList(from)}, and ${server.name} to ${formatList(to)}. Podman drops the packets between isolated networks. Podman 6 isolates every network by default, and Podman 5 those that Compose or another Docker client has created.`,
     remedy:
       'Attach both containers to one network, or create their networks again with "podman network create --opt isolate=false NAME". To see their current options, run:',

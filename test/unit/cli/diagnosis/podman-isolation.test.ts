@@ -23,7 +23,7 @@ test.each<[string, Scene]>([
 ])('a call between two networks %s names the isolation and the remedy', async (_, changes) => {
   const { findings } = await diagnose('web.virtual.consul:80', { ...isolated, ...changes });
   expect(findings[0]).toMatchObject({
-    code: 'caller_isolated',
+    code: 'caller_blocked',
     cause: expect.stringContaining('app is attached to apps, and web-1 to other. Podman drops'),
     remedy: expect.stringContaining('--opt isolate=false'),
   });
