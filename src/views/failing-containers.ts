@@ -7,6 +7,8 @@ interface FailingContainer {
   readonly name: string;
   /** The names of its services in the catalog. */
   readonly registeredAs: readonly string[];
+  /** Whether the agent's label selector excludes it, and its fault is only a failed check. Only `doctor` reports it then. */
+  readonly isOutsideSelector?: boolean;
 }
 
 export function failingContainers(
@@ -18,8 +20,11 @@ export function failingContainers(
   const replacedIds = new Set(exits.filter(hasSuccessor).map(({ id }) => id));
   const others = containers
     .filter(({ id, verdict }) => verdict !== undefined && isBroken(verdict) && !deployedIds.has(id))
-    .filter((container) => !hasForeignCheckFault(container))
     .filter(({ id, state }) => state === 'restarting' || !replacedIds.has(id))
-    .map(({ name, services }) => ({ name, registeredAs: services.map((service) => service.name) }));
+    .map((container) => ({
+      name: container.name,
+      registeredAs: container.services.map((service) => service.name),
+      isOutsideSelector: hasForeignCheckFault(container),
+    }));
   return [...deployed.filter(isBroken), ...others];
 }

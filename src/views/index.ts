@@ -57,7 +57,7 @@ export { describeIncompleteReports } from './incomplete-reports.ts';
 export { readChangedReports } from './report-reader.ts';
 export { adviceOf, checkTypeName, summarizeOutput } from './check-text.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
-export { exitFindings, misconfigurationFinding } from './findings/container-findings.ts';
+export { completeExitFindings, exitFindings, misconfigurationFinding } from './findings/container-findings.ts';
 export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';
 export { memoryFindings } from './findings/memory-findings.ts';
 export {

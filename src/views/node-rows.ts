@@ -137,7 +137,8 @@ function containerHealthOf(
   failures: readonly FailingInstance[],
   hasSuccessor: HasSuccessor,
 ): DisplayedHealth | undefined {
-  const containers = report?.status === 'alive' ? failingContainers(report, hasSuccessor) : [];
+  const failing = report?.status === 'alive' ? failingContainers(report, hasSuccessor) : [];
+  const containers = failing.filter(({ isOutsideSelector }) => !isOutsideSelector);
   const critical = failures.filter((each) => shownStateOf(each) === 'critical').map(({ service }) => service);
   const areInCatalog = containers.every(({ registeredAs }) => registeredAs.some((name) => critical.includes(name)));
   if (areInCatalog && containers.length <= critical.length) return undefined;

@@ -3,8 +3,8 @@ import type { HealthCheck, HostReport } from '../../base/model/index.ts';
 import {
   adviceOf,
   checkTypeName,
+  completeExitFindings,
   count,
-  exitFindings,
   failingContainers,
   type Finding,
   formatFullList,
@@ -118,7 +118,7 @@ function containerFailures(host: Host, nowMs: number, replacements: readonly Hos
       remedy: detailsRemedy('doctor', name),
       subject: { code: 'container_down', container: name },
     });
-  for (const finding of exitFindings({ ...report, exits }, nowMs, hasSuccessor))
+  for (const finding of completeExitFindings({ ...report, exits }, nowMs, hasSuccessor))
     if (finding.severity === 'critical' || failures.has(finding.container))
       failures.set(finding.container, findingFailure(finding));
   return failures;

@@ -12,7 +12,7 @@ import { asSentence, formatList } from '../format.ts';
 import { deployedFinding, kindOf } from './deployed-findings.ts';
 import { describeServicesOfTask, isExitOfTask, logsRemedy, taskExitRemedy, taskStatusRemedy } from './ecs-remedies.ts';
 import { ago, type ContainerFinding, describeLastExit, logsCommand, type Remedy, subjectOf } from './finding.ts';
-import { successorsIn } from './replacements.ts';
+import { type HasSuccessor, successorsIn } from './replacements.ts';
 
 type Report = Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deployed'>;
 
@@ -34,11 +34,16 @@ export function containerFindings(report: ReceivedHostReport, nowMs: number): re
   return [...failed, ...others.flatMap((container) => registrationFinding(report.node, container) ?? [])];
 }
 
+/** Like {@link completeExitFindings}, for lists, which must not begin with the failed checks of another project. */
+export function exitFindings(report: Report, nowMs: number, hasSuccessor?: HasSuccessor): readonly ContainerFinding[] {
+  return completeExitFindings(report, nowMs, hasSuccessor).filter(({ isOutsideSelector }) => !isOutsideSelector);
+}
+
 /**
  * Returns a finding for each container that cannot start, has failed and is not running again, or keeps crashing. ECS
  * keeps the containers of a task for hours, and users must not remove them, so a replacement ends a single failure.
  */
-export function exitFindings(
+export function completeExitFindings(
   report: Report,
   nowMs: number,
   hasSuccessor = successorsIn([report]),
@@ -129,8 +134,7 @@ function workerFinding(
 ): ContainerFinding | undefined {
   const { name, services, verdict: { fault } = {} } = container;
   if (fault !== 'restart-loop' && fault !== 'unhealthy' && fault !== 'check-failing') return undefined;
-  if (services.length > 0 || hasForeignCheckFault(container)) return undefined;
-  if (registrationFinding(node, container) !== undefined) return undefined;
+  if (services.length > 0 || registrationFinding(node, container) !== undefined) return undefined;
   const [code, label] = kindOf(fault);
   return {
     code,
@@ -141,6 +145,7 @@ function workerFinding(
     label,
     cause: `${subjectOf(node, name, [])} ${label}.${describeServicesOfTask(container, all)}`,
     ...logsRemedy(node, name),
+    ...(hasForeignCheckFault(container) && { isOutsideSelector: true }),
   };
 }
 

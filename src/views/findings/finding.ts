@@ -23,6 +23,8 @@ export interface Finding {
   readonly isDeployed?: true;
   /** Set if the instance gets no calls only because Docker reports its container as starting. */
   readonly isStarting?: true;
+  /** Set for the failed check of a container that the agent's label selector excludes. Only `doctor` reports it. */
+  readonly isOutsideSelector?: true;
 }
 
 export type Remedy = Pick<Finding, 'remedy' | 'command'>;

@@ -81,7 +81,7 @@ export const registratorKeys = {
     help: 'Ignores containers whose name matches one of these patterns.',
   }),
   label_selector: text('registrator.labelSelector', {
-    help: 'Registers only containers whose labels match all of these terms: `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`. The failed health checks of other containers are not reported, unless `portolan deploy` has created them.',
+    help: 'Registers only containers whose labels match all of these terms: `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`. Only `doctor` reports the failed health checks of other containers, unless `portolan deploy` has created them.',
   }),
   loopback: bool('registrator.loopback', {
     flag: '-loopback',

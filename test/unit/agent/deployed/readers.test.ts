@@ -1,6 +1,7 @@
 // Asks every reader about the same container, and requires one answer.
 import { describe, expect, test } from 'vitest';
-import { absenceFindings, exitFindings, failingContainers } from '../../../../src/views/index.ts';
+import { findFailingServices } from '../../../../src/cli/diagnosis/failing-services.ts';
+import { absenceFindings, datacenterFindings, exitFindings, failingContainers } from '../../../../src/views/index.ts';
 import { type Definition, Readers } from './readers.ts';
 
 type Behavior = (readers: Readers) => void;
@@ -209,7 +210,7 @@ test.each([
   ['project=own', 1],
   ['project=other', 0],
 ])(
-  'with the label selector %s, an unhealthy container of the project "own" is %i failures',
+  'with the label selector %s, an unhealthy container of the project "own" is %i failures in lists, and one for doctor',
   async (selector, count) => {
     const spec = { labels: { project: 'own' }, healthcheck: { Test: ['CMD', 'false'] } };
     const readers = await Readers.create(worker, spec, [selector]);
@@ -219,7 +220,12 @@ test.each([
     const report = await readers.report();
     expect(report.containers).toMatchObject([{ verdict: { fault: 'unhealthy' } }]);
     expect(exitFindings(report, clock.wallMs())).toHaveLength(count);
-    expect(failingContainers(report, () => false)).toHaveLength(count);
+    expect(failingContainers(report, () => false)).toMatchObject([{ isOutsideSelector: count === 0 }]);
+    expect(datacenterFindings([], [report], clock.wallMs())).toMatchObject([{ container: 'shop-app-1' }]);
+    expect(findFailingServices(await readers.fetchHost(), clock.wallMs(), [])).toMatchObject({
+      summary: expect.stringMatching(/^1 container .*is failing$/),
+      failures: [{ cause: expect.stringContaining('shop-app-1') }],
+    });
   },
 );
 

@@ -97,10 +97,14 @@ export class Readers {
     return { ...decodeShape(hostReport, encodeShape(hostReport, Report)), node: 'a', status: 'alive', ageMs: 0 };
   }
 
+  fetchHost(): ReturnType<typeof fetchHost> {
+    return this.#finish(fetchHost(this.#client));
+  }
+
   /** Returns the state that each reader shows, and whether each one reports a failure. */
   async ask() {
     const report = await this.report();
-    const host = await this.#finish(fetchHost(this.#client));
+    const host = await this.fetchHost();
     const sample = await this.#sample();
     const listing = planListing(reportOf(sample), { ...requestOf(sample), only: [] }, ([row]) => JSON.stringify(row));
     const { state, notes } = JSON.parse(listing.steps[0]![1] as string);
@@ -156,7 +160,7 @@ export class Readers {
   }
 
   async #sample(): Promise<Sample> {
-    const rows = toVerdictRows(await this.#finish(fetchHost(this.#client)));
+    const rows = toVerdictRows(await this.fetchHost());
     const { State: state = {}, RestartCount: restartCount = 0 } = this.host.engine.inspectNow(this.id);
     const container = {
       name,
