@@ -17,6 +17,8 @@ const failureWords =
 const harmlessPhrases =
   /\b(?:0|no|without) (?:error|fail)\w*|\b(?:err|fail)\w{0,5}"?[=:] ?(?:0|null|<?nil>?|none|false|"")(?![\w.])|[/-]error\b|\berror\.(?:log|html)/gi;
 const warningWord = /\bwarn\b|warning\b/i;
+/** The status line with which a check in the format of Nagios begins, such as `DISK WARNING - 9% free`. */
+const pluginWarning = /\b(?:WARNING|UNKNOWN)\b/;
 const httpFailure = /\b[45]\d\d (?:Not|Bad|Internal|Service|Gateway|Unauthorized|Forbidden|Method|Too)\b/;
 /** The ways in which a stack trace introduces the exception that has caused the previous one. */
 const rootCausePrefix = /^\s*(?:Caused by:|\[cause\]:|--->) \S/;
@@ -91,15 +93,20 @@ const isCutAtEnd = (output: string): boolean => output.length >= cutLengthMin &&
 
 export const findTimeoutNote = (output: string): string | undefined => timeoutNote.exec(output)?.[0];
 
-/** Returns the last of the lines that state a failure most clearly, or "" if the output has no message. */
+/**
+ * Returns the last of the lines that state a failure most clearly, or "" if the output has no message. If none states a
+ * failure, a leading status line is preferred to the details that follow it.
+ */
 export function findCauseLine(output: string): string {
   const timeout = findTimeoutNote(output);
   if (timeout !== undefined) return timeout;
   let cause = { line: '', rank: lineRanks.other as LineRank };
-  for (const line of listMessages(output)) {
+  const messages = listMessages(output);
+  for (const line of messages) {
     const rank = rankLine(line);
     if (rank >= cause.rank) cause = { line: line.trim(), rank };
   }
+  if (cause.rank === lineRanks.other && pluginWarning.test(messages[0] ?? '')) return messages[0]!.trim();
   const isCut = cutStart.test(output) || isCutAtEnd(output);
   return cause.line === '' && isCut ? 'the output is too long, and its message was cut off' : cause.line;
 }

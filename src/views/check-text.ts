@@ -9,6 +9,9 @@ const quotedLengthMax = 400;
 /** A finding quotes all messages of a command if there are at most this many. */
 const quotedLinesMax = 3;
 
+const httpStatusLine = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/;
+const tcpSuccess = /^TCP connect \S+: Success/;
+
 /** Matches the IDs of the checks whose status the registrator sets, such as the mirror of Docker's HEALTHCHECK. */
 const managedId = /^service:.*:(?:health|container|labels|note(?:-\w+)?)$|^portolan-container-state:/s;
 
@@ -27,31 +30,41 @@ const isMirroredHealth = (check: DescribedCheck): boolean =>
 
 /** Returns whether the check mirrors a HEALTHCHECK whose status in Docker is `starting`. */
 export const reportsStart = (check: DescribedCheck): boolean =>
-  isMirroredHealth(check) && [healthStartingNote, healthUndecidedNote].some((note) => check.Output.startsWith(note));
+  isMirroredHealth(check) &&
+  (check.Output.startsWith(healthUndecidedNote) || check.Output.endsWith(healthStartingNote));
 
 /** Returns what the check's command has printed, or undefined if the check runs no command. */
 function commandOutputOf(check: DescribedCheck): string | undefined {
   const { Type: type, Output: output } = check;
   if (type === 'docker' || type === 'script') return output;
   if (!isMirroredHealth(check)) return undefined;
-  return output.startsWith(`${healthStartingNote}\n`) ? output.slice(healthStartingNote.length + 1) : output;
+  return output.endsWith(healthStartingNote) ? output.slice(0, -healthStartingNote.length).trimEnd() : output;
 }
 
-/** Returns the line of a check's output that a list shows, or says what kind of check it is if it has no output. */
-export function summarizeOutput(check: DescribedCheck): string {
-  const { Output: output, Status: status } = check;
-  const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
+/** Returns the first line or the HTTP status of a check's output, or says what kind of check it is if it has no output. */
+export function firstLineOf(check: DescribedCheck): string {
+  const output = commandOutputOf(check) ?? check.Output;
+  const http = httpStatusLine.exec(output)?.[1];
   if (http !== undefined) return http;
-  if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
+  if (tcpSuccess.test(output)) return 'TCP connection succeeded';
+  return output.split('\n').find((line) => line.trim() !== '') ?? describeSilentCheck(check);
+}
+
+function describeSilentCheck(check: DescribedCheck): string {
   const type = checkTypeName(check);
-  if (type === 'ttl' && status === 'critical' && output === '') return 'the TTL check has not been reported as passing';
-  const printed = commandOutputOf(check);
-  if (printed === undefined)
-    return output.split('\n').find((line) => line.trim() !== '') ?? (type === '' ? check.Name : `${type} check`);
-  const line = status === 'passing' && !reportsStart(check) ? listMessages(printed)[0] : findCauseLine(printed);
-  if (line) return shortenMiddle(line.trim(), summaryLengthMax);
   if (type === 'docker') return 'no output from the command';
   return type === '' ? check.Name : `${type} check`;
+}
+
+/** Like {@link firstLineOf}, but for a failed command, it returns the line that states the cause. Lists show this line. */
+export function summarizeOutput(check: DescribedCheck): string {
+  const { Output: output, Status: status } = check;
+  if (checkTypeName(check) === 'ttl' && status === 'critical' && output === '')
+    return 'the TTL check has not been reported as passing';
+  const printed = commandOutputOf(check);
+  if (printed === undefined || httpStatusLine.test(output) || tcpSuccess.test(output)) return firstLineOf(check);
+  const line = status === 'passing' && !reportsStart(check) ? listMessages(printed)[0] : findCauseLine(printed);
+  return line ? shortenMiddle(line.trim(), summaryLengthMax) : describeSilentCheck(check);
 }
 
 export const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);

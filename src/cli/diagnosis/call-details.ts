@@ -2,10 +2,13 @@
 import {
   count,
   describePrivatePorts,
+  firstLineOf,
   formatDuration,
   formatList,
   isSidecarNode,
   logsCommand,
+  sortChecks,
+  summarizeOutput,
 } from '../../views/index.ts';
 import type { Diagnosis } from './diagnosis.ts';
 import { isConnected } from './probe/call-probe.ts';
@@ -35,13 +38,13 @@ export function callDetails(
       'Who may call': describePrivatePorts(trace.instances.map(({ instance }) => instance.Service)).map((line) => [
         line,
       ]),
-      Instances: rows.map(({ node, container, id, image, target, connection, check }, index) => [
+      Instances: rows.map(({ node, container, id, image, target, connection }, index) => [
         node,
         container ?? id,
         image ?? 'image unknown',
         target,
         connection ?? 'not tried',
-        `${trace.instances[index]!.health.label}${check && `: ${check}`}`,
+        describeHealth(trace.instances[index]!),
       ]),
       'Recent restarts': restartRows(trace, nowMs),
     },
@@ -127,6 +130,17 @@ function describeTest(trace: CallTrace): readonly string[] {
   ];
 }
 
+function describeHealth({ health: { label, line } }: TracedInstance): string {
+  return line.trim() === '' ? label : `${label}: ${line.trim()}`;
+}
+
+/** Scripts expect the first line of the output. The findings have the line that states the cause. */
+function firstLineOfCheck({ instance: { Checks }, health }: TracedInstance): string {
+  const [worst] = sortChecks(Checks);
+  const showsOutput = worst !== undefined && health.line === summarizeOutput(worst);
+  return (showsOutput ? firstLineOf(worst) : health.line).trim();
+}
+
 function instanceRow(traced: TracedInstance) {
   const { instance, health, endpoint, attempt, isUsed, target } = traced;
   const { Node, Service } = instance;
@@ -139,7 +153,7 @@ function instanceRow(traced: TracedInstance) {
     image: container?.image ?? null,
     // Scripts expect `critical` for an instance that is starting.
     state: health.isStarting ? health.state : health.label,
-    check: health.line.trim(),
+    check: firstLineOfCheck(traced),
     target: endpointText(endpoint),
     privateTo: privateNetworksOf(traced) ?? null,
     getsCalls: isUsed,

@@ -149,7 +149,7 @@ function checkFinding(
       ? { remedy: 'For the complete output, run:', command: `portolan ps ${shellQuote(service.Service)}` }
       : containerRemedy(node, container, check, starts);
   return {
-    isRoutine: isStopping || isPending || (isNew && !hasPassed),
+    isRoutine: isStopping || isPending || check.Output === healthStartingNote || (isNew && !hasPassed),
     isHealthcheck,
     finding: {
       ...common,

@@ -147,7 +147,7 @@ test.each([
   ],
   [
     'a container in its start period',
-    { CheckID: 'service:web:health', Type: 'ttl', Output: `${healthStartingNote}\nrefused` },
+    { CheckID: 'service:web:health', Type: 'ttl', Output: `refused\n${healthStartingNote}` },
     /^The agent reports no problems, [^\n]*\. 1 service is starting\.\n(?![^]*refused)/,
   ],
 ])('doctor describes %s, and succeeds', async (_, check, text) => {

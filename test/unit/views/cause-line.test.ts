@@ -103,8 +103,13 @@ test('a long line keeps its end, in a list and in a narrow terminal', () => {
   expect(toAnsi(truncateLine([styledCause(line)], 37, '…'), false)).toBe('exec fail…: executable file not found');
 });
 
+test('the status line of a check in the format of Nagios is shown instead of its details', () => {
+  const check = { ...command('DISK WARNING - 9% free\n/ 900 MB\n/boot 68 MB\n'), Status: 'warning' };
+  expect(summarizeOutput(check)).toBe('DISK WARNING - 9% free');
+});
+
 describe('a container whose status in Docker is starting', () => {
-  const starting = mirrored(`${healthStartingNote}\n${recorded('busybox-wget-refused')}`);
+  const starting = mirrored(`${recorded('busybox-wget-refused')}\n${healthStartingNote}`);
 
   test('stays critical, but is labelled as starting, even if its port refuses connections', () => {
     const tcp = mirrored('connection refused', { CheckID: 'service:web', Type: 'tcp' });

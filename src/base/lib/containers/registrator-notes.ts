@@ -10,8 +10,9 @@ export const stateNotePrefixes = {
   stopping: 'the container is stopping',
 } as const;
 
-/** How the output of a mirrored HEALTHCHECK begins while Docker reports `starting`, before and after the first probe. */
+/** How the output of a mirrored HEALTHCHECK begins before the first probe. */
 export const healthUndecidedNote = 'the HEALTHCHECK has no result yet';
+/** The last line of that output while Docker reports `starting` after a probe. Readers expect the cause in the first line. */
 export const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
 /** Returns the end of a note about a misspelled label. */

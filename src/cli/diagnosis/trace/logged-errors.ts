@@ -1,14 +1,19 @@
 /** Selects the recent errors in the caller's log. Only they show a failure after the connection, such as a rejected login. */
 import type { DockerEngine } from '../../../base/interfaces/index.ts';
-import { readEntries, withoutRepeats } from '../containers/log-entries.ts';
-import { recentMs } from '../containers/log-excerpt.ts';
+import { redactPublishedText } from '../../../base/lib/index.ts';
 
 /** The number of lines that are read from the end of the log. It reaches past a long stack trace. */
 export const linesRead = 200;
-/** The maximum number of errors that are quoted. */
+/** The maximum age of a line, in ms. A caller that still fails repeats its error within it. */
+const ageMsMax = 300_000;
+/** The limits of what is quoted from one container, in lines and in characters per line. */
 const errorsMax = 3;
+const lengthMax = 300;
 /** The time limit of the request, in ms. The result is only a hint. */
 const timeoutMs = 3_000;
+
+/** Scripts test `loggedErrorCount`, so this rule stays as it is, whatever counts as evidence of a failing container. */
+const errorWords = /(?:error|exception)\b|\b(?:err|fatal|panic|failed|denied|refused|expired|cannot|can't|unable)\b/i;
 
 interface LoggedError {
   readonly atMs: number;
@@ -31,10 +36,13 @@ export async function readLoggedErrors(
   isQuoted: boolean,
 ): Promise<LoggedErrors> {
   const logs = await engine.logs?.(container, linesRead, AbortSignal.timeout(timeoutMs)).catch(() => undefined);
-  const errors = readEntries(logs?.lines ?? []).filter(({ atMs, isError }) => isError && nowMs - atMs < recentMs);
-  const latest = withoutRepeats(errors)
-    .slice(-errorsMax)
-    .reverse()
+  const errors = (logs?.lines ?? [])
+    .filter(({ time, text }) => nowMs - Date.parse(time) < ageMsMax && errorWords.test(text))
+    .map(({ time, text }) => ({ atMs: Date.parse(time), text: redactPublishedText(text).slice(0, lengthMax) }));
+  const distinct = new Map(errors.map((error) => [error.text.replaceAll(/\d+/g, ''), error]));
+  const latest = [...distinct.values()]
+    .sort((a, b) => b.atMs - a.atMs)
+    .slice(0, errorsMax)
     .map(({ atMs, text }) => ({ atMs, text: isQuoted ? text : '<hidden>' }));
   return { count: errors.length, isQuoted, latest };
 }

@@ -1102,6 +1102,21 @@ test('a server that rejects the connection with a message is quoted', async () =
   await expectCause('', web, scene, 'connection_closed', /with the message "-DENIED"[^]*access rules/);
 });
 
+test("the JSON of an instance has the first line of its check's output, and the table has the cause", async () => {
+  const own = instance('web');
+  const failed = {
+    CheckID: 'service:web',
+    Name: 'probe',
+    ServiceID: own.Service.ID,
+    Type: 'docker',
+    Status: 'critical',
+  };
+  const Checks = [{ ...failed, Node: own.Node.Node, Notes: '', Output: 'checking db\nerror: refused\n' }];
+  const { details, output } = await diagnose(web, { instances: [{ ...own, Checks }] });
+  expect(details).toMatchObject({ instances: [{ state: 'critical', check: 'checking db' }] });
+  expect(output).toContain('critical: error: refused');
+});
+
 describe('success', () => {
   test("counts the caller's recent errors, and quotes them neither as text nor as JSON", async () => {
     const line = { time: '2026-03-01T11:59:50Z', text: 'ERROR login failed: password=hunter2' };
@@ -1109,6 +1124,13 @@ describe('success', () => {
     expect(output).toMatch(/2 recent errors, the last one 10 s ago\.\n.*docker logs --tail 200 \w/);
     expect(details).toMatchObject({ loggedErrorCount: 2, loggedErrors: [{ text: '<hidden>' }] });
     expect(output + JSON.stringify(details)).not.toMatch(/hunter2|login failed/);
+  });
+
+  test("counts the caller's errors whatever their level is, and quotes a JSON line as it is", async () => {
+    const texts = ['WARN cannot connect to db', 'skipping a missing option', '{"level":"info","msg":"login failed"}'];
+    const lines = texts.map((text, index) => ({ time: `2026-03-01T11:59:5${index}Z`, text }));
+    const { details } = await diagnose(web, { showsLogs: true, engine: { logs: async () => ({ lines }) } });
+    expect(details).toMatchObject({ loggedErrorCount: 2, loggedErrors: [{ text: texts[2] }, { text: texts[0] }] });
   });
 
   test("with -show-logs, quotes the caller's recent errors once each, without passwords, and does not fail", async () => {

@@ -24,6 +24,9 @@ const outputPollMsMin = 5_000;
 /** The same limit for a container whose status can change without an event, in ms, if its interval is that short. */
 const statusPollMsMin = 1_000;
 
+/** The size of a probe's output that leaves room for a note, in bytes. `checks.ts` cuts an output at 3,900. */
+const notedOutputBytesMax = 3_800;
+
 export interface MirroredHealth {
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
@@ -86,11 +89,18 @@ export function mirrorHealth(
         `${startingSetting.name}=passing ${startingSetting.effect}`;
   return {
     status,
-    output: last === undefined ? output : `${healthStartingNote}\n${last}`.trimEnd(),
+    output: last !== undefined && status === 'critical' ? withStartingNote(last) : (last ?? output),
     decision: {
       because: output,
       set: [startingSetting, flagSetting('healthStarting', 'passing', 'does the same for all containers'), off],
     },
     notes,
   };
+}
+
+function withStartingNote(printed: string): string {
+  if (printed === '') return healthStartingNote;
+  const bytes = Buffer.from(printed);
+  const kept = bytes.length > notedOutputBytesMax ? `${bytes.toString('utf8', 0, notedOutputBytesMax)}...` : printed;
+  return `${kept}\n${healthStartingNote}`;
 }

@@ -16,7 +16,7 @@ test('the new output of a failing HEALTHCHECK is registered after its probe, and
   ] as const) {
     h.engine.setHealth(id, status, output);
     await h.settle(30_100);
-    const mirrored = status === 'starting' ? `${healthStartingNote}\n${output}` : output;
+    const mirrored = status === 'starting' ? `${output}\n${healthStartingNote}` : output;
     expect(h.check(h.ids[0]!, 'health')).toMatchObject({ status: 'critical', output: mirrored });
   }
   h.engine.setHealth(id, 'healthy');

@@ -35,11 +35,22 @@ test("a valid starting status and Docker's default interval cause no advice", ()
   });
 });
 
-test('a probe that fails in the start period follows the note that the container is starting', () => {
+test('the output of a probe that fails in the start period stays first, before the note that the container is starting', () => {
   const spec = { publish: { 80: ['8080'] }, health: 'starting', healthOutput: 'Connection refused' } as const;
   expect(map(spec).services[0]?.managed).toMatchObject([
-    { status: 'critical', output: `${healthStartingNote}\nConnection refused` },
+    { status: 'critical', output: `Connection refused\n${healthStartingNote}` },
   ]);
+});
+
+test.each(['passing', 'warning'])('with the starting status %s, the output of a probe gets no note', (status) => {
+  const labels = { SERVICE_CHECK_HEALTH_STARTING: status };
+  const spec = { publish: { 80: ['8080'] }, health: 'starting', healthOutput: '{"db":"down"}', labels } as const;
+  expect(map(spec).services[0]?.managed).toMatchObject([{ status, output: '{"db":"down"}' }]);
+});
+
+test('a long output leaves room for the note, although its end is cut', () => {
+  const output = mirroredOutput('é'.repeat(2048), 'starting');
+  expect(output.endsWith(`é...\n${healthStartingNote}`)).toBe(true);
 });
 
 const mirroredOutput = (healthOutput: string, health: 'healthy' | 'unhealthy' | 'starting' = 'unhealthy'): string =>
@@ -67,7 +78,7 @@ test.each([
 ])('the output %j is mirrored without its secret in every state', (printed, published) => {
   expect(mirroredOutput(printed, 'healthy')).toBe(published);
   expect(mirroredOutput(printed, 'unhealthy')).toBe(published);
-  expect(mirroredOutput(printed, 'starting')).toBe(`${healthStartingNote}\n${published}`);
+  expect(mirroredOutput(printed, 'starting')).toBe(`${published}\n${healthStartingNote}`);
 });
 
 test.each([
