@@ -35,7 +35,7 @@ import { ConfigurationHistory, type IndexedConfiguration } from './configuration
 import { Durability } from './durability.ts';
 import { compareLogs, decidePreVote, decideVote, lastPositionOf, Tally } from './election.ts';
 import { EntryLoss, type LossRecord, type LossStatus } from './entry-loss.ts';
-import { Lease, pauseMsMin } from './lease.ts';
+import { Lease, noContact, pauseMsMin } from './lease.ts';
 import { LogTerms } from './log-terms.ts';
 import { randomTimeout } from './random-timeout.ts';
 import { Follower } from './replication.ts';
@@ -913,7 +913,7 @@ export class RaftCore {
     if (leadership === undefined || !('follower' in pending)) return;
     const { follower } = pending;
     follower.lastContactMs = Math.max(follower.lastContactMs, pending.sentMs);
-    follower.hasResponded = true;
+    follower.lastResponseMs = this.#nowMs;
     if (message.rpc === 'appendEntries' && pending.kind === 'heartbeat') {
       follower.heartbeatCompleted(true, this.#nowMs, this.#timing.heartbeatTimeoutMs);
       if (message.response.Success) leadership.verification.recordResponse(follower.id, pending.verifyRound);
@@ -1107,10 +1107,8 @@ export class RaftCore {
   #checkLease(leadership: Leadership): boolean {
     const { configuration } = this.#configurations.latest;
     const self = serverById(configuration, this.id);
-    const ages = this.#otherVoters().map(
-      ({ ID }) => this.#nowMs - (leadership.followers.get(ID)?.lastContactMs ?? Number.NEGATIVE_INFINITY),
-    );
-    const mayLead = leadership.lease.check(ages, self !== undefined && isVoter(self), this.#nowMs);
+    const contacts = this.#otherVoters().map(({ ID }) => leadership.followers.get(ID) ?? noContact);
+    const mayLead = leadership.lease.check(contacts, self !== undefined && isVoter(self), this.#nowMs);
     if (!mayLead) this.#becomeFollower('');
     return mayLead;
   }

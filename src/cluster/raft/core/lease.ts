@@ -2,8 +2,9 @@
  * The leader lease. A leader steps down if no majority has responded within the lease, which bounds how long two
  * servers can both consider themselves leader. It is not sufficient for consistent reads (leader-verification.ts).
  *
- * A leader does not count its own pauses against its followers. After a pause it postpones stepping down, but the lease
- * itself is not extended, so the leader serves no request until a majority has responded again.
+ * The lease counts from the time at which a request was sent. On an overloaded machine it can therefore expire although
+ * the followers work, and an election would only add load. So the leader postpones stepping down after a pause of its
+ * own, and while late responses keep arriving. That does not extend the lease, so it serves no request meanwhile.
  */
 import { quorumOf } from '../configuration.ts';
 import type { RaftOptions } from '../options.ts';
@@ -14,6 +15,16 @@ const checkIntervalMsMin = 10;
 export const pauseMsMin = 100;
 
 type Timing = Pick<RaftOptions, 'leaderLeaseMs' | 'heartbeatTimeoutMs'>;
+
+/** The leader's last contact with a voter, in monotonic ms. */
+export interface Contact {
+  /** The send time of the latest request that the voter has responded to. */
+  readonly lastContactMs: number;
+  /** The arrival time of its latest response. */
+  readonly lastResponseMs: number;
+}
+
+export const noContact: Contact = { lastContactMs: Number.NEGATIVE_INFINITY, lastResponseMs: Number.NEGATIVE_INFINITY };
 
 export class Lease {
   readonly #timing: Timing;
@@ -40,30 +51,37 @@ export class Lease {
 
   /**
    * Records how late a timer was. A pause counts twice, because the followers apply the log entry that caused it after
-   * the leader does. The total is limited, because a longer silence has probably caused an election.
+   * the leader does.
    */
   recordDelay(lateMs: number): void {
-    if (lateMs < pauseMsMin) return;
-    const limitMs = this.#endMs + 2 * this.#timing.heartbeatTimeoutMs;
-    this.#graceEndMs = Math.min(Math.max(this.#graceEndMs, this.#endMs) + 2 * lateMs, limitMs);
+    if (lateMs >= pauseMsMin) this.#postponeUntil(Math.max(this.#graceEndMs, this.#endMs) + 2 * lateMs);
   }
 
   /**
    * Renews the lease if a majority has responded within it.
-   * @param ages The time since each other voter last responded, in ms.
+   * @param contacts One for each other voter.
    * @param selfVotes Whether the leader is a voter itself.
    * @returns false if the leader must step down.
    */
-  check(ages: readonly number[], selfVotes: boolean, nowMs: number): boolean {
+  check(contacts: readonly Contact[], selfVotes: boolean, nowMs: number): boolean {
     const { leaderLeaseMs } = this.#timing;
     const self = selfVotes ? 1 : 0;
-    const within = ages.filter((age) => age <= leaderLeaseMs);
-    if (within.length + self < quorumOf(ages.length + self)) {
+    const needed = quorumOf(contacts.length + self) - self;
+    const within = contacts.map(({ lastContactMs }) => nowMs - lastContactMs).filter((age) => age <= leaderLeaseMs);
+    if (within.length < needed) {
+      const responses = contacts.map(({ lastResponseMs }) => lastResponseMs).toSorted((a, b) => b - a);
+      this.#postponeUntil((responses[needed - 1] ?? Number.NEGATIVE_INFINITY) + leaderLeaseMs);
       this.#checkDueMs = nowMs + checkIntervalMsMin;
       return nowMs < this.#graceEndMs;
     }
     this.#endMs = nowMs + Math.max(checkIntervalMsMin, leaderLeaseMs - Math.max(0, ...within));
     this.#checkDueMs = this.#endMs;
     return true;
+  }
+
+  /** The delay is limited, because a leader that serves nothing for longer has been replaced, or should be. */
+  #postponeUntil(timeMs: number): void {
+    const limitMs = this.#endMs + 2 * this.#timing.heartbeatTimeoutMs;
+    this.#graceEndMs = Math.min(Math.max(this.#graceEndMs, timeMs), limitMs);
   }
 }

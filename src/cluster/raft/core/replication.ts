@@ -33,8 +33,8 @@ export class Follower {
   matchIndex = 0;
   /** The send time of the latest request that the follower responded to, in ms. */
   lastContactMs: number;
-  /** Whether the follower has ever responded. Until it has, `lastContactMs` is the time at which tracking began. */
-  hasResponded = false;
+  /** The arrival time of the follower's latest response, in ms. Before the first, `lastContactMs` is when tracking began. */
+  lastResponseMs = Number.NEGATIVE_INFINITY;
   streaming = false;
   inFlight = 0;
   snapshotInFlight = false;
@@ -57,6 +57,10 @@ export class Follower {
     this.lastContactMs = nowMs;
     this.keepaliveDueMs = nowMs;
     this.heartbeatDueMs = nowMs;
+  }
+
+  get hasResponded(): boolean {
+    return this.lastResponseMs > Number.NEGATIVE_INFINITY;
   }
 
   /** Returns whether an AppendEntries request may be sent now. */

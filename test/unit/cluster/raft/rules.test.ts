@@ -133,7 +133,8 @@ test.each([
   ['a non-voting leader needs recent responses from both voters', [100, 900], false, [false, 500]],
 ])('the leader lease follows the quorum rule: %s', (_, ages, selfVotes, expected) => {
   const lease = new Lease({ leaderLeaseMs: 500, heartbeatTimeoutMs: 1000 }, 0);
-  expect([lease.check(ages, selfVotes, 1000), lease.endMs]).toEqual(expected);
+  const contacts = ages.map((age) => ({ lastContactMs: 1000 - age, lastResponseMs: 1000 - age }));
+  expect([lease.check(contacts, selfVotes, 1000), lease.endMs]).toEqual(expected);
 });
 
 test.each([

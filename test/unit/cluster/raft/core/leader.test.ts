@@ -163,11 +163,14 @@ describe('a leader steps down', () => {
     expect(run('d')).toBe('follower');
   });
 
-  test('one lease after it sent the last acknowledged request, however late the response arrived', () => {
+  test('one lease after the last response, which does not extend the lease if it was late', () => {
     const server = new DrivenCore().elect();
+    const { safeUntilMs } = server.core;
     server.nowMs += timing.leaderLeaseMs;
     server.respond('b', 'heartbeat');
-    server.advance(1);
+    server.advance(timing.leaderLeaseMs - 10);
+    expect([server.core.role, server.core.safeUntilMs]).toEqual(['leader', safeUntilMs]);
+    server.advance(10);
     expect(server.core.role).toBe('follower');
   });
 

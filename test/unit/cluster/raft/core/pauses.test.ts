@@ -1,6 +1,6 @@
-// A server does not count a pause of its own process against the other servers.
+// A pause of a server's own process, or slow responses on an overloaded machine, cause no needless election.
 import { describe, expect, test } from 'vitest';
-import { DrivenCore, timing } from './driven-core.ts';
+import { DrivenCore, servers, timing } from './driven-core.ts';
 
 const { leaderLeaseMs, heartbeatTimeoutMs } = timing;
 
@@ -62,6 +62,47 @@ describe('a leader that was paused for longer than its lease', () => {
   test('steps down at once if the pause was long enough for an election', () => {
     const server = new DrivenCore().lead();
     pause(server, 3 * heartbeatTimeoutMs);
+    expect(server.core.role).toBe('follower');
+  });
+});
+
+describe('a leader whose followers respond slowly', () => {
+  /** Lets each of the peers respond to one heartbeat in every period, so that it confirms a request of the last one. */
+  function runSlowly(server: DrivenCore, periods: number, peers: string): void {
+    for (let period = 0; period < periods; period++) {
+      run(server, 0.8 * leaderLeaseMs);
+      if (server.core.role !== 'leader') return;
+      for (const peer of peers) server.respond(peer, 'heartbeat');
+    }
+  }
+
+  test('keeps its role while each response arrives within the lease', () => {
+    const server = new DrivenCore().lead();
+    runSlowly(server, 50, 'b');
+    expect(server.state).toMatchObject({ role: 'leader', term: 2 });
+  });
+
+  test('steps down if those followers are no majority', () => {
+    const server = new DrivenCore({ configuration: servers('abcde') }).lead('bc');
+    runSlowly(server, 2, 'b');
+    expect(server.core.role).toBe('follower');
+  });
+
+  test('serves no read, and steps down within a limited time, if the responses confirm only old requests', () => {
+    const server = new DrivenCore().lead();
+    const limitMs = server.nowMs + leaderLeaseMs + 2 * heartbeatTimeoutMs;
+    run(server, 0.9 * leaderLeaseMs);
+    const backlog = server.sentTo('b', 'appendEntries').length;
+    const drain = (untilMs: number): void => {
+      while (server.nowMs < untilMs && server.core.role === 'leader') {
+        server.respond('b', 'appendEntries');
+        run(server, 0.9 * leaderLeaseMs);
+      }
+    };
+    expect(backlog).toBeGreaterThan(5);
+    drain(limitMs - leaderLeaseMs);
+    expect([server.core.role, holdsLease(server)]).toEqual(['leader', false]);
+    drain(limitMs + leaderLeaseMs);
     expect(server.core.role).toBe('follower');
   });
 });
