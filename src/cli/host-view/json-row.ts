@@ -1,6 +1,14 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/lib/index.ts';
-import { faultLabelOf, type HostRow, stateName } from '../../views/index.ts';
+import { type DeployedContainer, groupBy, isBroken, readServiceMeta } from '../../base/lib/index.ts';
+import {
+  bySeverity,
+  faultLabelOf,
+  type HostRow,
+  severityOf,
+  type State,
+  stateName,
+  worstOf,
+} from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
 
@@ -13,9 +21,17 @@ export function toJsonRows(rows: readonly HostRow[], deployed: readonly Deployed
   const faults = new Map(broken.map(({ id, fault }) => [id, { fault }]));
   const listed = new Set(rows.map(({ container }) => container?.id));
   return [
-    ...rows.map((row) => ({ ...toJsonRow(row), ...(row.container && faults.get(row.container.id)) })),
+    ...sortByState(rows).map((row) => ({ ...toJsonRow(row), ...(row.container && faults.get(row.container.id)) })),
     ...broken.filter(({ id }) => !listed.has(id)).map(rowOfBroken),
   ];
+}
+
+/** A list shows a starting container after the failures. In JSON, its state is `critical`, so it is sorted with them. */
+function sortByState(rows: readonly HostRow[]): readonly HostRow[] {
+  const worstIn = (group: readonly HostRow[]): State =>
+    worstOf(group.map((row) => (row.health.isStarting ? row.state : severityOf(row))));
+  const groups = [...groupBy(rows, ({ container, key }) => container?.id ?? key).values()];
+  return groups.sort((a, b) => bySeverity(worstIn(a), worstIn(b))).flat();
 }
 
 /** The planner also needs the verdicts on containers without a service. Earlier planners skip a row without an address. */

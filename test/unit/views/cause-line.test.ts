@@ -3,11 +3,11 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { healthStartingNote, healthUndecidedNote } from '../../../src/base/lib/index.ts';
-import type { HealthCheck } from '../../../src/base/model/index.ts';
-import { styledCause, toAnsi, truncateLine } from '../../../src/cli/host-view/index.ts';
+import type { HealthCheck, NodeService } from '../../../src/base/model/index.ts';
+import { styledCause, toAnsi, toJsonRows, truncateLine } from '../../../src/cli/host-view/index.ts';
 import { limitNote, programOutput, timeoutOutput } from '../../../src/host/checks/output-limit.ts';
 import { quoteOutput } from '../../../src/views/check-text.ts';
-import { failingChecks, healthOf, nodeRows, serviceRows, summarizeOutput } from '../../../src/views/index.ts';
+import { failingChecks, healthOf, hostView, nodeRows, serviceRows, summarizeOutput } from '../../../src/views/index.ts';
 
 const recorded = (name: string): string =>
   readFileSync(new URL(`../../fixtures/check-output/${name}.txt`, import.meta.url), 'utf8');
@@ -116,6 +116,14 @@ describe('a container whose status in Docker is starting', () => {
     expect(healthOf([starting]).line).toMatch(/^wget: .* Connection refused$/);
     for (const checks of [[starting], [tcp, starting], [mirrored(healthUndecidedNote)]])
       expect(healthOf(checks)).toMatchObject({ state: 'critical', label: 'starting' });
+  });
+
+  test('follows a warning in a list, but precedes it in JSON, where its state is critical', () => {
+    const services = ['web', 'db'].map((ID) => ({ ID, Service: ID, Port: 80, Address: '10.0.0.1' }) as NodeService);
+    const warning = mirrored('slow', { CheckID: 'service:db', ServiceID: 'db', Status: 'warning' });
+    const { rows } = hostView({ containers: [], services, checks: [starting, warning], events: [] });
+    expect(rows.map(({ health }) => health.label)).toEqual(['warning', 'starting']);
+    expect(toJsonRows(rows, [])).toMatchObject([{ state: 'critical' }, { state: 'warning' }]);
   });
 
   test('is a failure in a restart loop', () => {
