@@ -32,12 +32,37 @@ kill_agent() {
   docker kill portolan >/dev/null
 }
 
+# Docker discards a CPU weight if the host lacks the CPU controller. With cgroup v2, Podman passes it to runc or crun,
+# which then fails with one of these messages.
+# shellcheck disable=SC2016
+is_weight_rejected() {
+  case $1 in *cpu.weight* | *'controller `cpu` is not available'*) return 0 ;; esac
+  return 1
+}
+
+# Lookups also wait while the running agent stops, and up to version 0.7.0 it has no CPU weight.
+apply_weight() {
+  shares=$(docker compose config portolan 2>/dev/null | sed -n 's/^ *cpu_shares: //p')
+  [ -z "$shares" ] || docker update --cpu-shares "$shares" portolan >/dev/null 2>&1 || true
+}
+
+recreate() {
+  status=0
+  output=$(docker compose up -d --force-recreate 2>&1) || status=$?
+}
+
 # Prints Compose's warnings and errors, but not its progress. Older versions have no option for that.
 start() {
-  status=0 is_killed=''
+  is_killed=''
+  apply_weight
   # Compose stops no container if it rejects its files, so the agent keeps running in that case too.
   if kills_checks && docker compose config --quiet 2>/dev/null && kill_agent; then is_killed=1; fi
-  output=$(docker compose up -d --force-recreate 2>&1) || status=$?
+  recreate
+  if [ "$status" != 0 ] && is_weight_rejected "$output"; then
+    echo 'Warning: this host has no CPU controller for containers, so the agent starts without a CPU weight.'
+    printf '\nPORTOLAN_CPU_SHARES=0\n' >>.env
+    recreate
+  fi
   [ "$status" = 0 ] || [ -z "$is_killed" ] || docker start portolan >/dev/null 2>&1 || true
   printf '%s\n' "$output" | grep -Ev '^ *((Container|Volume) [^ ]+ +(Creat|Recreat|Start)[a-z]* *)?$' || true
   return "$status"
@@ -45,10 +70,21 @@ start() {
 
 has_leader() { docker exec portolan portolan health -leader >/dev/null 2>&1; }
 
+has_crashed() { [ "$(docker inspect --format '{{.RestartCount}}' portolan)" != 0 ]; }
+
+# Until the agent listens, `portolan health` starts Node.js, which takes CPU time from the agent while lookups wait for it.
+await_start() {
+  for _ in $(seq "$restart_s"); do
+    if docker logs portolan 2>&1 | grep -q 'agent running!' || has_crashed; then return 0; fi
+    sleep 1
+  done
+}
+
 await_leader() {
   deadline=$(($(date +%s) + $1))
+  await_start
   until has_leader; do
-    [ "$(docker inspect --format '{{.RestartCount}}' portolan)" = 0 ] && [ "$(date +%s)" -lt "$deadline" ] || return 1
+    ! has_crashed && [ "$(date +%s)" -lt "$deadline" ] || return 1
     sleep 1
   done
 }

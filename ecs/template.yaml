@@ -484,6 +484,7 @@ Resources:
                     local member instances more
                     run=(
                       --name "$container" --restart unless-stopped --stop-timeout 30
+                      --cpu-shares 10240
                       --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
                       --group-add "$(stat -c %g "$DOCKER_SOCKET")"
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
@@ -505,8 +506,8 @@ Resources:
                       agent+=(-client "127.0.0.1 $gateway")
                     else
                       run+=(
-                        -p 8301:8301 -p 8301:8301/udp -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
-                        -p 127.0.0.1:8600:8600 -p 127.0.0.1:8600:8600/udp -p "$gateway:53:8600" -p "$gateway:53:8600/udp"
+                        -p=8301:8301{,/udp} -p={127.0.0.1,"$gateway"}:8500:8500
+                        -p=127.0.0.1:8600:8600{,/udp} -p="$gateway:53:8600"{,/udp}
                       )
                       agent+=(-client 0.0.0.0)
                     fi

@@ -10,6 +10,7 @@
 #   PORTOLAN_ADVERTISE_ADDR   the address at which other hosts reach this one, if the agent detects another one
 #   PORTOLAN_BIND_ADDR        the only address on which the agent accepts other agents, and which it then advertises
 #   PORTOLAN_LOCAL_CONFIG     more settings in JSON or HCL, which override those below
+#   PORTOLAN_CPU_SHARES       another CPU weight, or 0 for none, which Podman needs on a host without the CPU controller
 #   DOCKER_SOCKET_DIR         the directory of docker.sock, if it is not /var/run
 #   DOCKER_SOCKET             a socket with another name, such as Podman's
 name: portolan
@@ -19,7 +20,7 @@ services:
     image: ${PORTOLAN_IMAGE:-portolan}
     container_name: portolan
     restart: unless-stopped
-    cpu_shares: 10240 # The agent answers lookups and restarts quickly on a busy host (docs/operations/sizing.md).
+    cpu_shares: ${PORTOLAN_CPU_SHARES:-10240} # The agent restarts quickly on a busy host (docs/operations/sizing.md).
     network_mode: host # The node has the host's name and address. The API and the web UI listen on its loopback.
     command:
       - agent

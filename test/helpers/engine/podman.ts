@@ -11,6 +11,8 @@ export async function configurePodman(dir: string, subnet: string): Promise<Reco
     'containers.conf': `
       [containers]
       default_ulimits = []
+      # The cgroup v2 hierarchy of a machine with cgroup v1 lacks the controller for the default limit.
+      pids_limit = 0
       log_driver = "k8s-file"
       [engine]
       cgroup_manager = "cgroupfs"

@@ -347,6 +347,20 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       await succeeds('upgrade');
     });
 
+    test('gives the running agent its CPU weight first, and waits for the start of the new one before it probes it', async () => {
+      fake.addCluster({ [a]: 'server' });
+      await succeeds('upgrade');
+      const step = / - (update .*|compose up|logs portolan|exec .* -leader)/;
+      const steps = fake.calls(step).map((line) => step.exec(line)![1]!);
+      const replacement = steps.indexOf('compose up');
+      expect(steps.slice(replacement - 1, replacement + 3)).toEqual([
+        'update --cpu-shares 10240 portolan',
+        'compose up',
+        'logs portolan',
+        'exec portolan portolan health -leader',
+      ]);
+    });
+
     test('starts all servers with their new addresses before it waits for a leader', async () => {
       fake.addCluster({ [d]: 'host', ...threeServers });
       fake.write('quorum', '2');
