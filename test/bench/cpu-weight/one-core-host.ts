@@ -1,6 +1,6 @@
 /** A Docker host whose containers share one core. Its agent is that of `compose/single-host.yaml`. */
 import { execFile } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -72,9 +72,11 @@ export class OneCoreHost {
 
   async close(): Promise<void> {
     await this.engine.close();
-    const parents = `/sys/fs/cgroup/{,*/}${parentGroup}`;
-    for (const group of [...globSync(`${parents}/*.service`), ...globSync(parents)]) {
-      if (existsSync(group)) rmdirSync(group);
+    for (const hierarchy of ['.', ...readdirSync('/sys/fs/cgroup')]) {
+      for (const name of [...Object.keys(daemonGroups), '.']) {
+        const group = join('/sys/fs/cgroup', hierarchy, parentGroup, name);
+        if (existsSync(group)) rmdirSync(group);
+      }
     }
   }
 }
