@@ -95,6 +95,19 @@ test('a deleted directory is a disk failure, and is not created again', async ()
   expect([cluster.nodes.get('a')!.diskFailure?.code, cluster.disks.get('a')!.files()]).toEqual(['ENOENT', []]);
 });
 
+test.each([
+  ['its contents', () => ['raft/commit', 'raft/log', 'raft/snapshots', 'raft/term']],
+  ['all of its files', (files: readonly string[]) => files],
+])('a directory whose operator has deleted %s stays empty', async (_, pathsOf) => {
+  const cluster = await start(['a']);
+  const disk = cluster.disks.get('a')!;
+  for (const path of pathsOf(disk.files())) disk.remove(path);
+  await cluster.clock.advance(2 * checkMs);
+  expect(cluster.nodes.get('a')!.diskFailure?.code).toBe('ENOENT');
+  await cluster.stop('a');
+  expect(disk.files()).toEqual([]);
+});
+
 test('entries that were neither applied nor in memory count as lost, and return from the leader', async () => {
   const cluster = await start(['a', 'b', 'c']);
   for (const id of ['a', 'b', 'c']) await cluster.stop(id);
