@@ -32,7 +32,9 @@ export function explainMissingEntries(
   if (!areVotersKnown) {
     return {
       cause: `${cause} The list of the servers was lost too.`,
-      remedy: `Start the other servers, and this one repairs itself. If none of them has the data, ${recoveryAdvice}.`,
+      remedy:
+        'If files of raft/log were only moved or compressed, stop this server and put them back. ' +
+        `Start the other servers, and this one repairs itself. If none of them has the data, ${recoveryAdvice}.`,
     };
   }
   const holders = unheard.map(({ ID, Address }) => `${nameOf(ID)} at ${Address}`).join(', ');

@@ -54,8 +54,19 @@ export class CommitRecord {
     this.recoveredConfiguration = recovered.configuration;
   }
 
-  static async open(disk: Disk, path: string, clock: Clock): Promise<CommitRecord> {
-    return new CommitRecord(disk, path, clock, await readContent(disk, path).catch(() => noContent));
+  static async open(
+    disk: Disk,
+    path: string,
+    clock: Clock,
+    { ignoresConfiguration = false } = {},
+  ): Promise<CommitRecord> {
+    const content = await readContent(disk, path).catch(() => noContent);
+    return new CommitRecord(
+      disk,
+      path,
+      clock,
+      ignoresConfiguration ? { ...content, configuration: undefined } : content,
+    );
   }
 
   /** Writes the position in the background. */

@@ -4,6 +4,7 @@ import { logStart } from '../log-entry.ts';
 import { CommitRecord } from './commit-record.ts';
 import { DiskErrorRetry } from './disk-error-retry.ts';
 import { LossFile } from './loss-file.ts';
+import { hasRotatedSegment } from './segment-files.ts';
 import { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
 import { DirectorySnapshotStore } from './snapshot-store.ts';
 import { FileStableStore } from './stable-store.ts';
@@ -37,7 +38,11 @@ export async function openStores(options: RaftDirectoryOptions): Promise<RaftSto
   const snapshot = newest === undefined ? logStart : { index: newest.Index, term: newest.Term };
   const log = await SegmentedLog.open({ ...options, directory: `${directory}/log`, snapshot });
   const stable = await FileStableStore.open(disk, directory, 'term', monitor);
-  const commitRecord = await CommitRecord.open(disk, `${directory}/commit`, clock);
+  // If rotated files hold the whole state, the operator can put them back. Without its list of voters, the server waits
+  // for that or for a leader, instead of starting an empty cluster whose writes would then be discarded.
+  const isEmpty = newest === undefined && log.lastIndex === 0;
+  const ignoresConfiguration = isEmpty && (await hasRotatedSegment(disk, `${directory}/log`));
+  const commitRecord = await CommitRecord.open(disk, `${directory}/commit`, clock, { ignoresConfiguration });
   const lossFile = await LossFile.open({ disk, directory, logger, monitor });
   return { log, stable, snapshots, commitRecord, lossFile, ...(monitor && { monitor }) };
 }

@@ -132,6 +132,11 @@ export async function listSegments(disk: Disk, directory: string): Promise<reado
   return names.map((name) => `${directory}/${name}`);
 }
 
+/** Returns whether a segment was compressed or renamed, as a rotation of log files does. */
+export async function hasRotatedSegment(disk: Disk, directory: string): Promise<boolean> {
+  return (await disk.list(directory)).some((name) => /^\d{20}\.log./.test(name));
+}
+
 export function firstIndexOf(path: string): number {
   return Number(path.slice(-24, -4));
 }

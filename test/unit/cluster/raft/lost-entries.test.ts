@@ -79,6 +79,24 @@ describe('a single server', () => {
     expect(lossOf(cluster, 'a')?.lost).toEqual({ from: 1, through: 8 });
   });
 
+  test('a single server whose whole log was rotated elects no leader until the files are back', async () => {
+    const cluster = await start('a');
+    await writeAndStop(cluster);
+    const disk = cluster.disks.get('a')!;
+    const [path] = cluster.segments('a');
+    const bytes = disk.readFile(path!);
+    disk.writeFile(`${path}.1`, bytes);
+    disk.remove(path!);
+    await cluster.start('a');
+    await restart(cluster, 'a');
+    await cluster.clock.advance(5_000);
+    expect([hasLeader(cluster), lossOf(cluster, 'a')?.missing]).toMatchObject([false, { from: 1, through: 8 }]);
+    await cluster.stop('a');
+    disk.writeFile(path!, bytes);
+    await cluster.start('a');
+    expect([await states(cluster), lossOf(cluster, 'a')]).toEqual([['old k1 k2 k3 k4 k5 new'], undefined]);
+  });
+
   test('a restore clears the report', async () => {
     const cluster = await start('a');
     await writeAndStop(cluster);
@@ -112,6 +130,19 @@ describe('a single server', () => {
 });
 
 describe('three servers', () => {
+  test('a server whose whole log was rotated gets the entries from the leader', async () => {
+    const cluster = await start('a', 'b', 'c');
+    await writeAndStop(cluster);
+    const disk = cluster.disks.get('a')!;
+    const [path] = cluster.segments('a');
+    disk.writeFile(`${path}.1`, disk.readFile(path!));
+    disk.remove(path!);
+    await cluster.start('a');
+    await cluster.start('b');
+    expect(await states(cluster)).toEqual(['old k1 k2 k3 k4 k5 new', 'old k1 k2 k3 k4 k5 new']);
+    expect(lossOf(cluster, 'a')).toBeUndefined();
+  });
+
   /** Leaves the only copy of the keys on the stopped server a. The server b has lost them, and c never had them. */
   async function withOneCopy(): Promise<Cluster> {
     const cluster = await start('a', 'b', 'c');
