@@ -264,8 +264,9 @@ function verifyMeta(stored: StoredMeta, name: SnapshotName): SnapshotMeta {
     ({ Suffrage, ID, Address }) =>
       typeof Suffrage === 'number' && typeof ID === 'string' && typeof Address === 'string',
   );
-  if (!hasValidServers || meta.Peers !== peersOf(meta.Configuration)) throw new Error('its list of servers is invalid');
-  return meta;
+  if (!hasValidServers) throw new Error('its list of servers is invalid');
+  // Releases up to 0.7.0 used a list of servers that was edited by hand, so `Peers` may be outdated.
+  return { ...meta, Peers: peersOf(meta.Configuration) };
 }
 
 function peersOf(configuration: Configuration): string {

@@ -193,16 +193,26 @@ describe('snapshots on the disk', () => {
     for (const served of await listAfterEachFlip(disk, meta)) expect(served).toMatchObject(meta);
   });
 
-  test("without its own checksum, meta.json protects all but the servers' IDs and index", { tags: 'ci' }, async () => {
+  test('without its own checksum, meta.json protects all but the configuration', { tags: 'ci' }, async () => {
     const disk = faulty();
     const text = archive.on_disk[0]!.meta_json;
     const meta = parseSnapshotMeta(text);
     disk.writeFile(`snapshots/${meta.ID}/meta.json`, Buffer.from(text));
     disk.writeFile(`snapshots/${meta.ID}/state.bin`, state);
     expect(await (await open(disk)).list()).toEqual([meta]);
-    const Servers = meta.Configuration.Servers.map(({ Suffrage, Address }) => ({ Suffrage, Address }));
-    const { ConfigurationIndex: _, ...verified } = { ...meta, Configuration: { Servers } };
+    const { Configuration: _servers, ConfigurationIndex: _index, Peers: _peers, ...verified } = meta;
     for (const served of await listAfterEachFlip(disk, meta)) expect(served).toMatchObject(verified);
+  });
+
+  test('a meta.json of version 0.7.0 is used after an address in it was edited', async () => {
+    const disk = faulty();
+    const text = archive.on_disk[0]!.meta_json;
+    const { ID, Configuration } = parseSnapshotMeta(text);
+    const edited = text.replace(Configuration.Servers[0]!.Address, '10.9.8.7:8300');
+    disk.writeFile(`snapshots/${ID}/meta.json`, Buffer.from(edited));
+    const [meta] = await (await open(disk)).list();
+    expect(meta?.Configuration.Servers[0]!.Address).toBe('10.9.8.7:8300');
+    expect(Buffer.from(meta!.Peers, 'base64').toString()).toContain('10.9.8.7:8300');
   });
 
   test('a snapshot with damaged metadata is kept until two newer ones exist', async () => {
