@@ -308,12 +308,12 @@ class CheckManager implements Checks {
    * Runs a task within the limit of its pool and the limit of its container. Each check type has one pool for its slow
    * checks and one for the others, so that hanging checks do not starve the checks of healthy services.
    */
-  async #runLimited<T>(pool: string, container: string | undefined, task: () => Promise<T>): Promise<T> {
+  #runLimited<T>(pool: string, container: string | undefined, task: () => Promise<T>): Promise<T> {
     const shared = this.#limiter(pool);
-    if (container === undefined) return await shared.run(task);
+    if (container === undefined) return shared.run(task);
     const slots = this.#containerSlots.get(pool) ?? new ContainerSlots(sharedContainerSlots);
     this.#containerSlots.set(pool, slots);
-    return await slots.run(container, () => shared.run(task));
+    return slots.run(container, () => shared.run(task));
   }
 
   /** Returns a pool's limiter. It prevents 200 containers that start together from causing 200 simultaneous execs. */

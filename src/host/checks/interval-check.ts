@@ -1,5 +1,5 @@
 /** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
-import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
+import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../../base/interfaces/index.ts';
 import { waitAtMost } from '../../base/lib/index.ts';
 import type { CheckStatus } from '../../base/model/index.ts';
 import type { PauseState } from './container-pauses.ts';
@@ -17,6 +17,16 @@ export const slotHoldMsMax = 30_000;
 const slowRunMs = 1_000;
 /** How long the next run waits for the process of a timed-out run to exit, in ms. */
 export const cleanupWaitMsMax = 60_000;
+
+/** The name and the labels are reused, because the metrics cache their work by the identity of these arrays. */
+const runSample: readonly string[] = ['checks', 'run'];
+const labelsByType = new Map<string, MetricLabels>();
+
+function labelsOf(type: string): MetricLabels {
+  let labels = labelsByType.get(type);
+  if (labels === undefined) labelsByType.set(type, (labels = [{ name: 'type', value: type }]));
+  return labels;
+}
 
 export interface IntervalCheckDeps {
   readonly checkId: string;
@@ -109,20 +119,21 @@ export class IntervalCheck {
     const { checkId, runLimited, runner, timeoutMs, clock, logger, metrics, type } = this.#options;
     const { signal } = this.#abort;
     const onResult = (result: CheckResult): void => this.#report(result);
+    let startMs = 0;
     const run = await runLimited(this.#isSlow, async () => {
       if (signal.aborted) return undefined;
-      const startMs = clock.monotonicMs();
+      startMs = clock.monotonicMs();
       const started = superviseRun({ checkId, runner, timeoutMs, clock, logger, signal, onResult });
-      await waitAtMost(clock, slotHoldMsMax, started.settled);
-      return { ...started, startMs };
+      await (started.deadlineMs <= slotHoldMsMax ? started.settled : waitAtMost(clock, slotHoldMsMax, started.settled));
+      return started;
     });
     if (run === undefined) return;
-    await run.settled;
-    this.#isSlow = clock.monotonicMs() - run.startMs >= slowRunMs;
+    if (!run.isFinished()) await run.settled;
+    this.#isSlow = clock.monotonicMs() - startMs >= slowRunMs;
     // The next run waits at most `cleanupWaitMsMax` for this run's cleanup. If the check was removed, there is no next
     // run, so the wait is unlimited. It cannot block the agent's shutdown, which has its own timeout.
-    await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
-    metrics.sample(['checks', 'run'], clock.monotonicMs() - run.startMs, [{ name: 'type', value: type }]);
+    if (!run.isFinished()) await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
+    metrics.sample(runSample, clock.monotonicMs() - startMs, labelsOf(type));
   }
 
   #report(result: CheckResult): void {

@@ -23,6 +23,11 @@ export interface CheckRunner {
    */
   readonly graceMs?: number;
   /**
+   * Whether a run always cleans up and settles by the check's timeout, and at once if `signal` aborts. Such a run gets
+   * the check's signal, which aborts only when the check is removed. Other runs get a signal that aborts at their end.
+   */
+  readonly endsByTimeout?: boolean;
+  /**
    * Runs the check once and calls `report` once, possibly before the promise settles. The promise settles when the run
    * has been cleaned up, and rejects only if `signal` aborts.
    */

@@ -61,9 +61,11 @@ export class Schedule {
 
   /** Returns the delay before the next run in ms, given the result and the duration of the last run. */
   next({ passed, tookMs }: { readonly passed: boolean; readonly tookMs: number }, nowMs: number): number {
-    const [eagerMs, ...rest] = passed ? [] : this.#eagerWaits;
-    this.#eagerWaits = rest;
-    if (eagerMs !== undefined) return eagerMs;
+    if (this.isEager) {
+      const [eagerMs, ...rest] = passed ? [] : this.#eagerWaits;
+      this.#eagerWaits = rest;
+      if (eagerMs !== undefined) return eagerMs;
+    }
     if (this.#isStaggered) {
       return Math.max(this.#align(this.#intervalMs - tookMs, nowMs), this.#intervalMs * pauseFractionMin);
     }

@@ -1,6 +1,7 @@
 /**
  * Runs a check once and guarantees exactly one result by the deadline, even if the runner throws, never settles or
- * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its script.
+ * reports nothing. At the end the runner's signal is aborted, which closes its socket or kills its script. A runner
+ * that ends by its own timeout needs no such signal, which saves creating and aborting one for each run.
  */
 import type { Clock, Logger } from '../../base/interfaces/index.ts';
 import { messageOf } from '../../base/lib/index.ts';
@@ -21,21 +22,27 @@ export interface SupervisedRunOptions {
   readonly onResult: (result: CheckResult) => void;
 }
 
-/** The two promises of one check run. Neither of them rejects. */
+/** One check run. Neither of its promises rejects. */
 export interface SupervisedRun {
+  /** The time from the start of the run to its deadline, in ms. */
+  readonly deadlineMs: number;
   /** Resolves when the runner has finished, the deadline has passed or the check was removed. */
   readonly settled: Promise<void>;
   /** Resolves when the runner has finished. This can be after the deadline, because killing a process takes time. */
   readonly finished: Promise<void>;
+  readonly isFinished: () => boolean;
 }
 
 export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
   const { checkId, runner, timeoutMs, clock, logger, signal, onResult } = options;
-  const run = new AbortController();
-  const settled = new Promise<void>((resolve) => run.signal.addEventListener('abort', () => resolve()));
+  const run = runner.endsByTimeout === true ? undefined : new AbortController();
+  let settle: () => void;
+  const settled = new Promise<void>((resolve) => (settle = resolve));
   let hasReported = false;
+  let hasEnded = false;
+  let isFinished = false;
   const report = (result: CheckResult): void => {
-    if (hasReported || run.signal.aborted) return;
+    if (hasReported || hasEnded || signal.aborted) return;
     hasReported = true;
     try {
       onResult(result);
@@ -44,27 +51,32 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
     }
   };
   const end = (): void => {
+    hasEnded = true;
     deadline.cancel();
+    settle();
+    if (run === undefined) return;
     signal.removeEventListener('abort', end);
     run.abort(runEnded);
   };
-  const deadline = clock.after(timeoutMs + (runner.graceMs ?? reportGraceMs), () => {
+  const deadlineMs = timeoutMs + (runner.graceMs ?? reportGraceMs);
+  const deadline = clock.after(deadlineMs, () => {
     report({ status: 'critical', output: timeoutOutput(timeoutMs, '') });
     end();
   });
-  signal.addEventListener('abort', end);
+  if (run !== undefined) signal.addEventListener('abort', end);
 
   const execute = async (): Promise<void> => {
     try {
-      await runner.run(report, run.signal);
+      await runner.run(report, run?.signal ?? signal);
       report({ status: 'critical', output: 'The check ended without a result' });
     } catch (error) {
-      if (!run.signal.aborted) logger.error('Failed to run a check', { check: checkId, error });
+      if (!hasEnded && !signal.aborted) logger.error('Failed to run a check', { check: checkId, error });
       report({ status: 'critical', output: messageOf(error) });
     }
+    isFinished = true;
     end();
   };
-  return { settled, finished: execute() };
+  return { deadlineMs, settled, finished: execute(), isFinished: () => isFinished };
 }
 
 /** The abort reason of all runs. It is shared, so that no stack trace is captured for each run. */

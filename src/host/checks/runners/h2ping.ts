@@ -18,6 +18,7 @@ export function h2pingRunner(options: {
 }): CheckRunner {
   const { target, useTls } = options;
   return {
+    endsByTimeout: true,
     async run(report, signal) {
       const address = splitHostPort(target);
       if (address === undefined) {

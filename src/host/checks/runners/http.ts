@@ -26,6 +26,7 @@ import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options
 
 export const userAgentDefault = 'Consul Health Check';
 const redirectsMax = 10;
+const redirectCodes: readonly number[] = [301, 302, 303, 307, 308];
 /** The length at which the target of a redirect is cut in the output, in characters. A DNS name has at most 253. */
 const targetLengthMax = 300;
 /**
@@ -70,13 +71,14 @@ interface Run {
 }
 
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
-  const { method } = options;
+  const { method, clock, timeoutMs } = options;
   const url = redactUrlAndQuery(options.url);
   const failure = (reason: string, run: Run): CheckResult => ({
     status: 'critical',
     output: `${method.slice(0, 1)}${method.slice(1).toLowerCase()} ${JSON.stringify(url)}: ${reason}${redirectNote(run)}`,
   });
   return {
+    endsByTimeout: true,
     run(report, signal) {
       const tail = new TailBuffer(options.outputBytesMax);
       const run: Run = { isEnded: false };
@@ -97,7 +99,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
         const status = statusOf(statusCode);
         return { status, output: `${summary}${status === 'passing' ? '' : redirectNote(run)} Output: ${body}` };
       };
-      return runProbe({ ...options, onTimeout: result, report, signal }, (end) => {
+      return runProbe({ clock, timeoutMs, onTimeout: result, report, signal }, (end) => {
         const exchange = async (): Promise<void> => {
           response = await requestWithRedirects(options, run);
           await readTail(response, tail);
@@ -125,12 +127,12 @@ function statusOf(code: number): CheckStatus {
 
 async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promise<IncomingMessage> {
   let url = parseUrl(options.url);
-  let { method, body } = options;
+  let current = options;
   const first = url;
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const response = await send({ ...options, method, body }, url, url.host === first.host, run);
+    const response = await send(current, url, url.host === first.host, run);
     const code = response.statusCode ?? 0;
-    const location = [301, 302, 303, 307, 308].includes(code) ? response.headers.location : undefined;
+    const location = redirectCodes.includes(code) ? response.headers.location : undefined;
     if (location === undefined || options.disableRedirects === true || run.isEnded) return response;
     response.destroy();
     const next = new URL(location, url);
@@ -140,10 +142,7 @@ async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promis
     }
     run.redirectedTo = `${next.protocol}//${next.host}${next.pathname.split(';')[0]}`.slice(0, targetLengthMax);
     url = parseUrl(next.href);
-    if (code < 307) {
-      method = method === 'HEAD' ? 'HEAD' : 'GET';
-      body = '';
-    }
+    if (code < 307) current = { ...options, method: current.method === 'HEAD' ? 'HEAD' : 'GET', body: '' };
   }
   throw new Error(`stopped after ${redirectsMax} redirects`);
 }
@@ -165,41 +164,38 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
   const secure = url.protocol === 'https:';
   const port = portOf(url);
   return new Promise((resolve, reject) => {
+    const { method, lookup } = options;
+    // Unused options are left out, because Node.js copies all of them several times for each request.
     const target: RequestOptions = {
       host,
       port,
-      lookup: options.lookup,
       path: `${url.pathname}${url.search}`,
-      method: options.method,
+      method,
       headers: headersOf(options, url, sameHost),
-      auth: url.username === '' ? null : `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`,
     };
-    const request = secure ? requestOverTls(target, host, options) : requestOverTcp(target, host, port);
+    if (url.username !== '') target.auth = `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`;
+    // Plain HTTP uses a directly opened socket. Setting up a connection pool for one request wastes CPU time.
+    if (!secure) target.createConnection = () => connect({ host, port, lookup, noDelay: true });
+    const request = secure ? requestOverTls(target, host, options) : httpRequest(target);
     run.request = request;
     run.address = hostPort(host, port);
-    const onClose = (): void => reject(new Error('EOF'));
-    request.once('close', onClose).once('response', (response) => {
-      request.off('close', onClose);
+    let hasResponse = false;
+    request.on('response', (response) => {
+      hasResponse = true;
       resolve(response);
     });
+    request.on('close', () => {
+      if (!hasResponse) reject(new Error('EOF'));
+    });
     // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
-    for (const event of ['upgrade', 'connect']) {
-      request.once(event, (response: IncomingMessage, socket: Duplex) => {
-        socket.destroy();
-        resolve(response.destroy());
-      });
-    }
+    const onTakeOver = (response: IncomingMessage, socket: Duplex): void => {
+      socket.destroy();
+      resolve(response.destroy());
+    };
+    request.on('upgrade', onTakeOver).on('connect', onTakeOver);
     request.on('error', (error) => reject(new Error(dialErrorText(error, hostPort(host, port)), { cause: error })));
     request.end(options.body);
   });
-}
-
-/**
- * Sends a plain HTTP request on a directly opened socket. Setting up a connection pool for one request wastes CPU time.
- */
-function requestOverTcp(target: RequestOptions, host: string, port: number): ClientRequest {
-  const { lookup } = target;
-  return httpRequest({ ...target, createConnection: () => connect({ host, port, lookup, noDelay: true }) });
 }
 
 function requestOverTls(target: RequestOptions, host: string, options: HttpCheckOptions): ClientRequest {
@@ -209,8 +205,13 @@ function requestOverTls(target: RequestOptions, host: string, options: HttpCheck
     // The TLS server name (SNI) is the host of the URL, even if the check sets a different Host header.
     ...serverNameOptions(options.serverName ?? host),
   };
-  return httpsRequest({ ...target, ...tls, agent: false });
+  return httpsRequest({ ...target, ...tls, lookup: options.lookup, agent: false });
 }
+
+/** The headers that a configured header replaces, by their names in lower case. */
+const defaultHeaderNames: ReadonlyMap<string, string> = new Map(
+  ['Host', 'User-Agent', 'Accept', 'Accept-Encoding'].map((name) => [name.toLowerCase(), name]),
+);
 
 function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): OutgoingHttpHeaders {
   const headers: Record<string, string | string[]> = {
@@ -219,12 +220,11 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
     Accept: 'text/plain, text/*, */*',
     'Accept-Encoding': 'gzip',
   };
-  const names = new Map(Object.keys(headers).map((name) => [name.toLowerCase(), name]));
   for (const [name, values] of Object.entries(options.header)) {
     const lower = name.toLowerCase();
     if (!sameHost && ['authorization', 'cookie', 'www-authenticate', 'host'].includes(lower)) continue;
     const value = lower === 'host' ? (values[0] ?? url.host) : [...values];
-    const known = names.get(lower);
+    const known = defaultHeaderNames.get(lower);
     if (known !== undefined) delete headers[known];
     headers[name] = value;
   }

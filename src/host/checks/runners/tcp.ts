@@ -28,6 +28,7 @@ export function tcpRunner(options: {
 }): CheckRunner {
   const { target, secure } = options;
   return {
+    endsByTimeout: true,
     run(report, signal) {
       const address = splitHostPort(target);
       if (address === undefined) {

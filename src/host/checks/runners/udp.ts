@@ -19,6 +19,7 @@ export function udpRunner(options: {
 }): CheckRunner {
   const { target } = options;
   return {
+    endsByTimeout: true,
     run(report, signal) {
       const address = splitHostPort(target);
       if (address === undefined) {

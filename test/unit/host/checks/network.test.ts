@@ -122,6 +122,20 @@ describe('an HTTP check', () => {
     expect(seen[0]!.from).not.toBe(seen[1]!.from);
   });
 
+  test('a redirect does not change the first request of the next run', async () => {
+    const { port, seen } = await serve((request, response) =>
+      response.writeHead(request.url === '/first' ? 303 : 200, { Location: '/second' }).end(),
+    );
+    const runner = http(`http://user:secret@127.0.0.1:${port}/first`, { method: 'POST', body: 'ping' });
+    for (let run = 0; run < 2; run++) await once(runner);
+    const requests = seen.map(({ method, url, body, rawHeaders }) => ({ method, url, body, rawHeaders }));
+    expect(requests.slice(0, 2)).toMatchObject([
+      { method: 'POST', url: '/first', body: 'ping' },
+      { method: 'GET', url: '/second', body: '' },
+    ]);
+    expect(requests.slice(2)).toEqual(requests.slice(0, 2));
+  });
+
   test('an HTTP check sends configured headers, including repeated ones, and a body with any method', async () => {
     const { port, seen } = await serve((_request, response) => response.end());
     const header = { Host: ['virtual.example'], 'X-Many': ['a', 'b'], accept: ['application/json'] };
@@ -689,6 +703,12 @@ type RunnerOf = (
   options: typeof plainOptions & { target: string; clock: VirtualClock; lookup?: LookupFunction },
 ) => CheckRunner;
 const httpTo: RunnerOf = (options) => http(`http://${options.target}/`, options);
+
+test('HTTP, TCP, UDP and HTTP/2 checks need no abort signal for each run', () => {
+  const options = { target: '', timeoutMs: 1, clock, useTls: false, skipVerify: false, serverName: undefined, tls: {} };
+  const runners = [http(''), tcpRunner(options), udpRunner(options), h2pingRunner(options)];
+  expect(runners.map(({ endsByTimeout }) => endsByTimeout)).toEqual([true, true, true, true]);
+});
 
 test.each<[string, RunnerOf]>([
   ['HTTP', httpTo],
