@@ -35,6 +35,8 @@ import { type FailedCall, UnknownErrorFailover } from './unknown-error-failover.
 const retryPauseFraction = 1 / 16;
 /** The prefix of an error returned by a server. */
 const callErrorPrefix = 'rpc error making call: ';
+/** The name is a constant, because the metrics cache their work by the identity of the array. */
+const rpcCounter: readonly string[] = ['client', 'rpc'];
 
 export interface RouterOptions extends ServerHealthOptions {
   readonly metrics: Metrics;
@@ -218,7 +220,7 @@ export class Router {
   /** Counts an attempt and consumes a rate limit token. @throws CallError */
   #admit(): void {
     const { metrics } = this.#options;
-    metrics.count(['client', 'rpc']);
+    metrics.count(rpcCounter);
     if (this.#limit.take()) return;
     metrics.count(['client', 'rpc', 'exceeded']);
     throw new CallError(rpcRateLimitExceeded);

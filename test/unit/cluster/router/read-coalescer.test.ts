@@ -19,6 +19,8 @@ function setUp(): {
   readonly shared: ReadCoalescer;
   readonly clock: VirtualClock;
   readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown>;
+  /** Starts two identical reads, so that no further request may be sent. */
+  readonly readTwice: () => readonly [Promise<unknown>, Promise<unknown>];
 } {
   const sent: PendingCall[] = [];
   const caller = {
@@ -40,18 +42,50 @@ function setUp(): {
   } as unknown as ServersCaller;
   const clock = new VirtualClock();
   const shared = new ReadCoalescer(caller, clock);
-  return {
-    sent,
-    shared,
-    clock,
-    read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal),
+  const read = (Key = 'a', signal?: AbortSignal): Promise<unknown> =>
+    shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal);
+  const readTwice = (): readonly [Promise<unknown>, Promise<unknown>] => {
+    const both = [read(), read()] as const;
+    clock.advanceSync(0);
+    return both;
   };
+  return { sent, shared, clock, read, readTwice };
 }
 
-test('the first two identical reads are sent immediately, and further reads wait and then share one new request', async () => {
-  const { sent, read } = setUp();
-  const first = read();
+test('the first read is sent at once, and the identical reads of the same event loop iteration share one request', async () => {
+  const { sent, read, clock } = setUp();
+  const [first, ...others] = Array.from({ length: 16 }, () => read());
+  expect(sent.length).toBe(1);
+  expect(clock.pendingTimers).toBe(1);
+  clock.advanceSync(0);
+  expect(sent.length).toBe(2);
+  // No caller can abort the request, so no signal is created for it.
+  expect(sent[1]!.signal).toBeUndefined();
+  await sent[1]!.respond('second');
+  expect(await Promise.all(others)).toEqual(others.map(() => 'second'));
+  await sent[0]!.respond('first');
+  expect(await first).toBe('first');
+  expect(sent.length).toBe(2);
+});
+
+test('a read does not join a request that was sent before it, and is sent only once', async () => {
+  const { sent, read, clock } = setUp();
+  void read();
   const second = read();
+  await sent[0]!.respond('old');
+  const third = read();
+  expect(sent.length).toBe(2);
+  clock.advanceSync(0);
+  expect(sent.length).toBe(3);
+  await sent[1]!.respond('new');
+  await sent[2]!.respond('newest');
+  expect([await second, await third]).toEqual(['new', 'newest']);
+  expect(sent.length).toBe(3);
+});
+
+test('while two identical reads are in flight, further reads wait and then share one new request', async () => {
+  const { sent, read, readTwice } = setUp();
+  const [first, second] = readTwice();
   const others = [read(), read(), read()];
   expect(sent.length).toBe(2);
   await sent[0]!.respond('old');
@@ -69,7 +103,7 @@ test('the first two identical reads are sent immediately, and further reads wait
 
 test('different reads, consistent blocking queries and writes are not coalesced', () => {
   const { sent, read } = setUp();
-  for (const key of ['a', 'a', 'b', 'b']) void read(key);
+  for (const key of ['a', 'b', 'c', 'd']) void read(key);
   expect(sent.length).toBe(4);
   const calls: string[] = [];
   const shared = new ReadCoalescer(
@@ -89,8 +123,8 @@ test('different reads, consistent blocking queries and writes are not coalesced'
 });
 
 test('all callers of a shared read receive its error, and the next read sends a new request', async () => {
-  const { sent, read } = setUp();
-  const all = [read(), read(), read(), read()].map((one) => one.catch((error: Error) => error.message));
+  const { sent, read, readTwice } = setUp();
+  const all = [...readTwice(), read(), read()].map((one) => one.catch((error: Error) => error.message));
   await sent[0]!.respond('one');
   await sent[1]!.respond('two');
   await sent[2]!.fail(new Error('No cluster leader'));
@@ -100,9 +134,9 @@ test('all callers of a shared read receive its error, and the next read sends a 
 });
 
 test('a shared read continues if one caller aborts, and is aborted only when all of its callers have aborted', async () => {
-  const { sent, read } = setUp();
+  const { sent, read, readTwice } = setUp();
   const [one, other, alone] = [new AbortController(), new AbortController(), new AbortController()];
-  for (let count = 0; count < 2; count++) void read();
+  void readTwice();
   const left = read('a', one.signal).catch((error: Error) => error.message);
   const stays = read('a', other.signal);
   one.abort(new Error('gone'));
@@ -118,8 +152,8 @@ test('a shared read continues if one caller aborts, and is aborted only when all
 });
 
 test('no request is sent if all waiting callers have aborted', async () => {
-  const { sent, read } = setUp();
-  for (let count = 0; count < 2; count++) void read();
+  const { sent, read, readTwice } = setUp();
+  void readTwice();
   const abort = new AbortController();
   const left = read('a', abort.signal).catch((error: Error) => error.message);
   abort.abort(new Error('gone'));
@@ -129,18 +163,29 @@ test('no request is sent if all waiting callers have aborted', async () => {
 });
 
 test('a new read still succeeds after an earlier waiting caller has aborted', async () => {
-  const { sent, read } = setUp();
-  void read();
-  void read();
+  const { sent, read, readTwice } = setUp();
+  void readTwice();
   const abort = new AbortController();
   const abandoned = read('a', abort.signal);
   abort.abort(new Error('the client disconnected'));
   await expect(abandoned).rejects.toThrow('the client disconnected');
-  const later = read();
+  const later = read('a', new AbortController().signal);
   await sent[0]!.respond('old');
   expect(sent[2]!.signal?.aborted).toBe(false);
   await sent[2]!.respond('new');
   expect(await later).toBe('new');
+});
+
+test('a caller without a signal receives the response after the other callers have aborted', async () => {
+  const { sent, read, readTwice } = setUp();
+  void readTwice();
+  const abort = new AbortController();
+  const left = read('a', abort.signal).catch((error: Error) => error.message);
+  const stays = read();
+  await sent[0]!.respond('old');
+  abort.abort(new Error('gone'));
+  await sent[2]!.respond('new');
+  expect([await left, await stays]).toEqual(['gone', 'new']);
 });
 
 describe('identical blocking queries', () => {
