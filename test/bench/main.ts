@@ -4,6 +4,7 @@
  * - `--quick` runs a two-minute smoke test.
  * - `--former PATH` adds the `dist/portolan.js` of another build to the table in the console.
  * - `--only registration,memory,churn,start,agent-responses,catalog-responses,acl-responses,peer` selects measurements.
+ *   `--only clients` runs the rows of `peer` that measure a client of a Consul server, in about a minute.
  * - `--record NAME` names the report in results/. The default, `latest`, is not committed.
  */
 import { execFileSync } from 'node:child_process';
@@ -43,6 +44,7 @@ const measurements: Readonly<Record<string, Measurement>> = {
   'catalog-responses': { measure: measureCatalogResponses, needsEngine: false },
   'acl-responses': { measure: measureAclResponses, needsEngine: false },
   peer: { measure: compareWithConsul, needsEngine: false },
+  clients: { measure: (context) => compareWithConsul(context, 'clients'), needsEngine: false },
 };
 
 const { values } = parseArgs({

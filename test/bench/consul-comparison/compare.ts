@@ -88,7 +88,11 @@ export interface ComparisonSection extends Section {
   readonly comparisons?: readonly Comparison[];
 }
 
-export async function compareWithConsul(context: Context): Promise<ComparisonSection> {
+/** @param scope `clients` measures only the client agents of a Consul server. */
+export async function compareWithConsul(
+  context: Context,
+  scope: 'all' | 'clients' = 'all',
+): Promise<ComparisonSection> {
   const consul = consulOrReason(context.root);
   const title = 'Portolan and Consul';
   const reason = typeof consul === 'string' ? consul : missingTool();
@@ -103,13 +107,17 @@ export async function compareWithConsul(context: Context): Promise<ComparisonSec
   const scale = context.quick ? quick : complete;
   const measurements = new Measurements();
   const { note } = measurements;
-  await measureStarts(subjects, port, scale, note);
-  await measureDev(subjects, scale, note);
-  await measureServers(subjects, scale, note);
-  await measureWithAcls(subjects, scale, note);
+  if (scope === 'all') {
+    await measureStarts(subjects, port, scale, note);
+    await measureDev(subjects, scale, note);
+    await measureServers(subjects, scale, note);
+    await measureWithAcls(subjects, scale, note);
+  }
   await measureClients(subjects, consul, scale, note);
-  for (const subject of subjects) await measureGrowth(subject, port, scale, note);
-  for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
+  if (scope === 'all') {
+    for (const subject of subjects) await measureGrowth(subject, port, scale, note);
+    for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
+  }
   const method =
     'Both programs use the same configuration, run in alternating rounds, and share the machine with the load ' +
     `generators (wrk and dnsperf) over loopback. Each figure is a median: of ${scale.loadRounds} rounds of ${scale.loadS} s for ` +
