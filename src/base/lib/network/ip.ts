@@ -128,9 +128,13 @@ export function cidrContains({ network, prefixLength }: Cidr, ip: IpNumber): boo
  * is in no network.
  */
 export function inNetwork(address: string, network: string): boolean {
-  const ip = parseIp(address.includes(':') ? address.split('%', 1)[0]! : address);
+  const ip = parseIpWithZone(address);
   const cidr = parseCidr(network);
   return ip !== undefined && cidr !== undefined && cidrContains(cidr, ip);
+}
+
+function parseIpWithZone(address: string): IpNumber | undefined {
+  return parseIp(address.includes(':') ? address.split('%', 1)[0]! : address);
 }
 
 const ranges = {
@@ -158,9 +162,19 @@ const ranges = {
   ],
 };
 
+type RangeName = keyof typeof ranges;
+
+/** The networks of the ranges that have been used. They are parsed on demand, because most commands need none. */
+const parsedRanges: { [Name in RangeName]?: readonly Cidr[] } = {};
+
+function networksOf(name: RangeName): readonly Cidr[] {
+  return (parsedRanges[name] ??= ranges[name].map((network) => parseCidr(network)!));
+}
+
 /** Returns whether `address` is in one of the named ranges. */
-export function inRange(address: string, ...names: readonly (keyof typeof ranges)[]): boolean {
-  return names.some((name) => ranges[name].some((network) => inNetwork(address, network)));
+export function inRange(address: string, ...names: readonly RangeName[]): boolean {
+  const ip = parseIpWithZone(address);
+  return ip !== undefined && names.some((name) => networksOf(name).some((network) => cidrContains(network, ip)));
 }
 
 /** Returns whether the text is a loopback address in any notation. Host names such as `localhost` do not count. */
