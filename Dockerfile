@@ -52,14 +52,10 @@ RUN install -d -o 8500 -g 8500 /portolan/data /portolan/config /consul /consul/d
     ln -s /usr/local/lib/portolan/alias.sh /bin/registrator && \
     ln -sf /usr/local/lib/portolan/wget.sh /usr/bin/wget && rm -f /usr/local/bin/wget && \
     cp /usr/local/bin/portolan-entrypoint /usr/local/bin/docker-entrypoint.sh
-# These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
-# Failures are ignored because the program also works without the cache.
-RUN { portolan keygen; \
-      timeout 5 portolan agent -dev -bind 127.0.0.1 & sleep 3; \
-      PORTOLAN_HTTP_ADDR=127.0.0.1:8500 portolan health; \
-      for command in version members info 'catalog services' 'kv get -keys'; do portolan $command; done; \
-      wait; \
-    } >/dev/null 2>&1; true
+# V8's code cache halves the start-up time. A failure is only reported, because the program also works without the cache.
+COPY --from=build /build/deploy/build/fill-code-cache.mjs /usr/local/lib/portolan/
+RUN node /usr/local/lib/portolan/fill-code-cache.mjs /usr/local/lib/portolan/portolan.cjs || \
+    echo 'The code cache is incomplete, so the agent will start more slowly.' >&2
 ENV NODE_ENV=production HOME=/tmp
 # These are the HTTP and DNS ports.
 EXPOSE 8500/tcp 8600/tcp 8600/udp

@@ -1,9 +1,12 @@
 // Connects the CLI to the process: its arguments, streams, signals and exit code.
 import { writeSync } from 'node:fs';
 import { goFileError } from '../api-client/index.ts';
+import { agentFlags, parseFlags } from '../base/config/index.ts';
 import { compatibleVersion, portolanRevision, portolanVersion } from '../base/lib/index.ts';
+import { peekSecretKind } from '../platform/fs/cluster-secret-file.ts';
 import { type BufferedStdio, openLogOutput } from '../platform/log/buffered-stdio.ts';
 import { findInvalidArgument } from '../platform/runtime/argument-utf8-validation.ts';
+import type { codeCacheControl } from '../platform/runtime/chunk-loader.ts';
 import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
 import { restartWithHeapLimit } from '../platform/runtime/memory-limits.ts';
 import { withSourcePositions } from '../platform/runtime/stack-trace-mapping.ts';
@@ -43,11 +46,8 @@ function reportWriteError(path: string, error: NodeJS.ErrnoException): number {
   return 1;
 }
 
-/**
- * Runs the process's command line and exits with its exit code.
- * @param saveCodeCache Saves the compiled code to the cache for the next start.
- */
-export async function runProcess(saveCodeCache: () => void): Promise<void> {
+/** Runs the process's command line and exits with its exit code. */
+export async function runProcess(codeCache: typeof codeCacheControl): Promise<void> {
   // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
   process.on('SIGUSR1', () => undefined);
   // This listener maps the stack trace from bundle positions to source files. It is registered first, so that both the
@@ -88,7 +88,7 @@ export async function runProcess(saveCodeCache: () => void): Promise<void> {
   // Ends the startup phase. The code cache is saved first, because GC tuning changes V8 flags, and V8 rejects a cache
   // that was created with different flags.
   const finishStartup = (): void => {
-    saveCodeCache();
+    codeCache.save();
     if (isGcTuningEnabled(process.versions.node, process.env)) startGcTuning(gcGoal);
   };
   let startupTimer = setTimeout(finishStartup, longRunMs).unref();
@@ -125,16 +125,26 @@ export async function runProcess(saveCodeCache: () => void): Promise<void> {
       async runAgent(agentArgv, io) {
         restartWithHeapLimit();
         finishStartupAfter(startLimitMs);
+        // The client agent of a secured cluster runs much code that other agents do not need, and none of a server's.
+        const secretKind = peekSecretKind(parseFlags(agentFlags, agentArgv).values['cluster-secret-file'], io.env);
+        if (secretKind === 'host') codeCache.useVariant(secretKind);
         const { runAgent } = await import('../agent/index.ts');
         // This interval keeps the process alive. The agent's own timers are unreferenced, and it may wait a long time
         // for servers before it has an open socket.
         setInterval(() => undefined, timerDelayMsMax);
         errorOutput = openLogOutput(process.stderr);
         const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };
-        return runAgent(agentArgv, agentIo, ({ isSecondary }) => {
-          if (isSecondary) gcGoal = 'short pauses';
-          finishStartupAfter(warmUpMs);
-        });
+        let hasStarted = false;
+        try {
+          return await runAgent(agentArgv, agentIo, ({ isSecondary }) => {
+            hasStarted = true;
+            if (isSecondary) gcGoal = 'short pauses';
+            finishStartupAfter(warmUpMs);
+          });
+        } finally {
+          // After a mistake in the flags or the configuration, most of the start's code has not been compiled.
+          if (!hasStarted) codeCache.skip();
+        }
       },
       version: { version: portolanVersion, revision: portolanRevision, consul: compatibleVersion },
     },

@@ -106,6 +106,15 @@ describe.skipIf(skip)('the image', () => {
     expect(output.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
   });
 
+  test("the code cache has the code of a secured client agent, and the build's secrets are gone", async () => {
+    const files = (await inside('hardened', 'ls', '/usr/local/lib/portolan/parts/cache')).trim().split(/\s+/);
+    const entries = files.map((file) => file.replace(/-\w+\.cjs(\.host)?\.v.*/, '$1'));
+    const ofClient = ['agent.host', 'dockerode.host', 'x509-packages.host'];
+    expect(entries).toEqual(expect.arrayContaining(['process-main', 'command-table', 'agent', ...ofClient]));
+    expect(entries).not.toContain('filling');
+    expect(await inside('hardened', 'ls', '-A', '/tmp')).not.toContain('portolan');
+  });
+
   test('the init process reaps orphaned processes', async () => {
     await inside('hardened', 'sh', '-c', '(sleep 0.1 &)');
     await waitUntil(

@@ -1,5 +1,5 @@
 /** Reads a cluster secret from a file or from the environment. */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { decodeText } from '../../base/codec/index.ts';
 import {
   type ClusterSecret,
@@ -48,6 +48,22 @@ export function clusterSecretReader(flag: string | undefined, env: NodeJS.Proces
     if (path !== undefined) return readClusterSecretFile(path);
     return text === undefined ? undefined : decodeClusterSecret(text, 'PORTOLAN_CLUSTER_SECRET');
   };
+}
+
+/**
+ * Returns the kind of the secret that {@link clusterSecretReader} will read, without validating it. The result is
+ * undefined if there is no secret or its kind is not evident, so it must affect only speed.
+ */
+export function peekSecretKind(flag: string | undefined, env: NodeJS.ProcessEnv): string | undefined {
+  const path = flag ?? env.PORTOLAN_CLUSTER_SECRET_FILE;
+  const kindOf = (text = ''): string | undefined => /^\s*portolan-(host|server)-/.exec(text)?.[1];
+  if (path === undefined) return kindOf(env.PORTOLAN_CLUSTER_SECRET);
+  try {
+    // A pipe can be read only once.
+    return statSync(path).isFile() ? kindOf(readStart(path, clusterSecretLengthMax).toString()) : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Reads at most `length` bytes, because the path can name a device or a very large file by mistake. */

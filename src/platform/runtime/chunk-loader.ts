@@ -11,7 +11,8 @@ import type { Script } from 'node:vm';
 import { CodeCache, cacheFoldersOf } from './code-cache.ts';
 
 interface Chunk {
-  readonly name: string;
+  /** The name of the chunk's entry in the code cache. */
+  readonly cacheKey: string;
   readonly source: Buffer;
   readonly script: Script;
 }
@@ -38,12 +39,10 @@ const loaded = new Map<string, { exports: unknown }>();
  * readable if an upgrade replaces the directory.
  */
 const openChunks = new Map<string, number>();
-/**
- * The chunks that were not in the code cache and had to be compiled. It is undefined after they have been saved to the
- * cache.
- */
-let compiled: Chunk[] | undefined;
+/** The chunks whose code will be saved to the cache. It is undefined once this process saves nothing more. */
+let unsaved: Chunk[] | undefined;
 let cache: CodeCache | undefined;
+let cacheKeySuffix = '';
 
 /**
  * Runs a chunk once and returns its exports.
@@ -59,16 +58,18 @@ export function loadPart(folder: string, name: string): unknown {
   if (loaded.size > 0) openReferencedChunks(folder, source);
   if (cache === undefined) {
     cache = new CodeCache(cacheFoldersOf(folder, process.env));
-    compiled = [];
-    process.once('exit', saveCodeCache);
+    unsaved = [];
+    process.once('exit', writeUnsaved);
   }
-  const cachedData = cache.read(name, source);
+  const cacheKey = name + cacheKeySuffix;
+  const cachedData = cache.read(cacheKey, source);
   // Chunks contain only ASCII, so they can be decoded as Latin-1 instead of UTF-8.
   const script = new (process.getBuiltinModule('node:vm').Script)(source.toString('latin1'), {
     filename,
     ...(cachedData && { cachedData }),
   });
-  if (cachedData === undefined || script.cachedDataRejected) compiled?.push({ name, source, script });
+  if (cachedData === undefined || script.cachedDataRejected || cache.isFilling)
+    unsaved?.push({ cacheKey, source, script });
   const run = script.runInThisContext() as ChunkWrapper;
   const module = { exports: {} as unknown };
   loaded.set(name, module);
@@ -111,11 +112,30 @@ function openReferencedChunks(folder: string, source: Buffer): void {
   }
 }
 
-/**
- * Saves the compiled code to the code cache. It includes the functions that have run so far, which the next start needs
- * too. Call this before V8 flags change (gc-tuning.ts), because V8 accepts cached code only with the same flags.
- */
-export function saveCodeCache(): void {
-  for (const { name, source, script } of compiled ?? []) cache?.write(name, source, () => script.createCachedData());
-  compiled = undefined;
+/** Lets the program influence what the code cache holds. Without any call, the code is saved when the process exits. */
+export const codeCacheControl = {
+  /**
+   * Gives the chunks that are loaded from now on separate cache entries. Cached code takes memory even if it never runs,
+   * so processes that run different parts of a chunk do not share an entry.
+   */
+  useVariant(variant: string): void {
+    cacheKeySuffix = `.${variant}`;
+  },
+  /**
+   * Saves the functions that have run so far, which the next start needs too. Call this before V8 flags change
+   * (gc-tuning.ts), because V8 accepts cached code only with the same flags.
+   */
+  save(): void {
+    if (cache?.isFilling !== true) writeUnsaved();
+  },
+  /** Keeps the code of an untypical run out of the cache, where it would stay until the next upgrade. */
+  skip(): void {
+    unsaved = undefined;
+  },
+};
+
+function writeUnsaved(): void {
+  for (const { cacheKey, source, script } of unsaved ?? [])
+    cache?.write(cacheKey, source, () => script.createCachedData());
+  unsaved = undefined;
 }

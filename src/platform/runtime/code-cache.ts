@@ -5,6 +5,7 @@
  */
 import {
   closeSync,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -30,6 +31,8 @@ const checksumBytes = 16;
  */
 const fileMode = 0o644;
 const othersMayWrite = 0o022;
+/** The file that deploy/build/fill-code-cache.mjs keeps in the cache directory while it runs. */
+const fillingMarker = 'filling';
 
 export interface CacheFolder {
   readonly path: string;
@@ -58,10 +61,15 @@ export function cacheFoldersOf(program: string, env: NodeJS.ProcessEnv): readonl
 }
 
 export class CodeCache {
+  /** Whether the cache collects the code of several runs. Otherwise it keeps the code of a chunk's first run. */
+  readonly isFilling: boolean;
   readonly #folders: readonly CacheFolder[];
+  readonly #writable: CacheFolder | undefined;
 
   constructor(folders: readonly CacheFolder[]) {
     this.#folders = folders;
+    this.#writable = folders.find(({ isWritable }) => isWritable);
+    this.isFilling = this.#writable !== undefined && existsSync(`${this.#writable.path}/${fillingMarker}`);
   }
 
   /** Returns the cached code for a chunk with this source, if a trusted file exists. */
@@ -76,7 +84,7 @@ export class CodeCache {
 
   /** Saves code for the next start. `make` is called only if there is a writable directory. */
   write(chunk: string, source: Uint8Array, make: () => Uint8Array): void {
-    const folder = this.#folders.find(({ isWritable }) => isWritable);
+    const folder = this.#writable;
     if (folder === undefined) return;
     const name = chunk + versionSuffix;
     const temporary = `${folder.path}/.${name}.${process.pid}`;
@@ -113,10 +121,14 @@ function removeTemporary(path: string): void {
  */
 const versionSuffix = `.${process.version}-${process.arch}.bin`;
 
-/** Whether the file belongs to another build of the chunk, such as `agent-3F2A.cjs` and `agent-77B0.cjs`. */
+/**
+ * Whether the file belongs to another build of the chunk, such as `agent-3F2A.cjs` and `agent-77B0.cjs`. A variant such
+ * as `agent-3F2A.cjs.host` belongs to the same build.
+ */
 function isOtherBuild(file: string, chunk: string): boolean {
   const anyBuild = chunk.slice(0, chunk.lastIndexOf('-') + 1);
-  return file.endsWith(versionSuffix) && file.startsWith(anyBuild) && !file.startsWith(chunk);
+  const thisBuild = chunk.slice(0, chunk.indexOf('.') + 1);
+  return file.endsWith(versionSuffix) && file.startsWith(anyBuild) && !file.startsWith(thisBuild);
 }
 
 /** Returns the integrity trailer that follows the code in the file. */

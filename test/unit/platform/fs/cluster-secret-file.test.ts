@@ -1,6 +1,10 @@
-import { expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { decodeClusterSecret, encodeClusterSecret, loadConfig } from '../../../../src/base/config/index.ts';
-import { clusterSecretReader } from '../../../../src/platform/fs/cluster-secret-file.ts';
+import { clusterSecretReader, peekSecretKind } from '../../../../src/platform/fs/cluster-secret-file.ts';
 
 const secret = encodeClusterSecret({
   kind: 'host',
@@ -34,4 +38,17 @@ test.each([
 ])('the error does not contain a secret that is given in %s in place of a path', (_, read) => {
   expect(read).toThrow('Expected the path of a cluster secret file, but got the secret itself.');
   expect(read).not.toThrow(secret.split('.')[1]!);
+});
+
+test('the kind of a secret is taken from a variable or a regular file, and a pipe is left unread', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'portolan-secret-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [file, pipe] = [join(directory, 'file'), join(directory, 'pipe')];
+  writeFileSync(file, secret.replace('-host-', '-server-'));
+  execFileSync('mkfifo', [pipe]);
+  expect(peekSecretKind(undefined, { PORTOLAN_CLUSTER_SECRET: secret })).toBe('host');
+  expect(peekSecretKind(undefined, { PORTOLAN_CLUSTER_SECRET_FILE: file })).toBe('server');
+  expect(peekSecretKind(file, { PORTOLAN_CLUSTER_SECRET: secret })).toBe('server');
+  for (const path of [undefined, '', pipe, join(directory, 'missing')])
+    expect(peekSecretKind(path, {})).toBeUndefined();
 });

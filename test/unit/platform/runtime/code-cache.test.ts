@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { saveCodeCache, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
+import { codeCacheControl, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
 import { CodeCache, cacheFoldersOf } from '../../../../src/platform/runtime/code-cache.ts';
 import { wrapChunk } from '../../../helpers/bundle-chunk.ts';
 
@@ -111,7 +111,7 @@ describe('compiled code', () => {
   });
 });
 
-test('each chunk of the bundle is loaded once, like a CommonJS module, and saveCodeCache() stores its compiled code', () => {
+test('each chunk of the bundle is loaded once, like a CommonJS module, and its compiled code can be saved', () => {
   writeFileSync(
     join(program, 'one-1.cjs'),
     wrapChunk('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),
@@ -123,8 +123,16 @@ test('each chunk of the bundle is loaded once, like a CommonJS module, and saveC
   expect(loadPart(program, 'one-1.cjs')).toBe(one);
   expect(loadPart(program, 'two-2.cjs')).toBe(one.two);
   expect(readdirSync(program)).not.toContain('cache');
-  saveCodeCache();
+  codeCacheControl.save();
   expect(files().map((file) => /(\w+-\d)\.cjs/.exec(file)![1])).toEqual(['one-1', 'two-2']);
+});
+
+test('the variants of a chunk are kept side by side until another build is saved', () => {
+  const keys = ['agent-AA.cjs', 'agent-AA.cjs.host', 'agent-AA.cjs.server'];
+  for (const key of keys) cache.write(key, source, code);
+  expect(keys.filter((key) => cache.read(key, source) !== undefined)).toEqual(keys);
+  cache.write('agent-BB.cjs.host', source, code);
+  expect(files()).toEqual([expect.stringContaining('agent-BB.cjs.host.')]);
 });
 
 function flipped(bytes: Buffer, at: number): Buffer {
