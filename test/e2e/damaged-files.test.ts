@@ -2,7 +2,7 @@
 // all files and kinds of damage, and chaos/damaged-files has the histories of three servers.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type HttpTarget, saveSnapshot } from '../helpers/agents/bulk-keys.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import {
@@ -18,6 +18,7 @@ import { earlierCheckout } from '../helpers/releases.ts';
 
 /** The time to install the packages of a release and to build it on a busy machine, in ms. */
 const buildTimeoutMs = 600_000;
+const poll = { timeout: 60_000 };
 
 let formerProgram: string;
 let agent: TestAgent;
@@ -83,4 +84,22 @@ test('a single server whose log was emptied while it was running loses nothing',
   expect(await listRaftProblems()).toEqual(['raft_log_damaged']);
   await writeNumberedKeys(target, 'all/later', 5);
   await expectToOpenWithFormerVersion(65);
+});
+
+test('a single server that has lost its ACL tokens allows no bootstrap until the loss is accepted', async () => {
+  const secured = await TestAgent.start({ config: { registrator: { enabled: false }, acl: { enabled: true } } });
+  onTestFinished(() => secured.close());
+  const bootstrap = async (): Promise<number> =>
+    (await fetch(`http://127.0.0.1:${secured.ports.http}/v1/acl/bootstrap`, { method: 'PUT' })).status;
+  await expect.poll(bootstrap, poll).toBe(200);
+  await secured.stop('SIGTERM');
+  emptyLogFiles(secured.dataDir);
+  await secured.start();
+
+  const securedTarget = { host: '127.0.0.1', port: secured.ports.http };
+  const problem = await waitForProblem(securedTarget, 'raft_entries_lost');
+  expect(await bootstrap()).toBe(403);
+  expect(secured.log).toContain('accept-loss-');
+  await acceptLoss(securedTarget, problem);
+  expect(await bootstrap()).toBe(200);
 });

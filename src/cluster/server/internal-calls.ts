@@ -22,7 +22,7 @@ import { type AclEndpoint, requirePrimary } from './acl/endpoint-context.ts';
 import { toLegacyAcl } from './acl/legacy-tokens.ts';
 import { policyIdsOf } from './acl/policy/authorizer-cache.ts';
 import { permissionDenied, tokenNotFound } from './acl/resolver.ts';
-import { bootstrapIndexOf, managementToken, rejectConfiguredBootstrap } from './acl/tokens.ts';
+import { bootstrapIndexOf, managementToken, rejectReservedBootstrap } from './acl/tokens.ts';
 import type { ConnectCa } from './ca/connect-ca.ts';
 import { queryMeta } from './endpoint-context.ts';
 import { type AutoEncryptSettings, signClientCertificate } from './endpoints/auto-encrypt.ts';
@@ -103,7 +103,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     'ACL.Bootstrap': async () => {
       requireAcl();
       requirePrimary(endpoint);
-      rejectConfiguredBootstrap(endpoint);
+      rejectReservedBootstrap(endpoint);
       const bootstrapIndex = bootstrapIndexOf(endpoint);
       if (bootstrapIndex !== 0) throw new CallError(`ACL bootstrap no longer allowed (reset index: ${bootstrapIndex})`);
       const Token = managementToken(endpoint, endpoint.random.uuid(), 'Bootstrap Token');

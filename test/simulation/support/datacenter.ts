@@ -43,6 +43,7 @@ export interface LinkFaults {
 /** A fake of one server's Raft node. It applies the datacenter's shared log to the server's state store. */
 class FakeConsensus implements Consensus {
   readonly store = new StateStore();
+  readonly hasLostEntries = false;
   readonly address: string;
   readonly #datacenter: SimulatedDatacenter;
   readonly #listeners = new Set<() => void>();

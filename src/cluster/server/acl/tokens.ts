@@ -68,15 +68,23 @@ export function bootstrapIndexOf({ store: { acl } }: AclEndpoint): number {
 }
 
 /**
- * Rejects a bootstrap request while the leader has yet to create the management token from the configuration. That is
- * the case in a new cluster, and after a snapshot without ACL data has been restored.
+ * Rejects a bootstrap request if the state has no management token, but is not open to the first caller. The leader may
+ * have yet to create that token from the configuration, as in a new cluster and after a snapshot without ACL data has
+ * been restored. The token may also have been among lost log entries.
  * @throws CallError
  */
-export function rejectConfiguredBootstrap(endpoint: AclEndpoint): void {
+export function rejectReservedBootstrap(endpoint: AclEndpoint): void {
+  if (bootstrapIndexOf(endpoint) !== 0) return;
   const { initialTokens, masterToken = '' } = endpoint.resolver.settings;
-  if ((initialTokens === undefined && masterToken === '') || bootstrapIndexOf(endpoint) !== 0) return;
-  const source = initialTokens === undefined ? 'acl.tokens.master' : 'the cluster secret';
-  throw new CallError(`ACL bootstrap no longer allowed (the management token comes from ${source})`);
+  if (initialTokens !== undefined || masterToken !== '') {
+    const source = initialTokens === undefined ? 'acl.tokens.master' : 'the cluster secret';
+    throw new CallError(`ACL bootstrap no longer allowed (the management token comes from ${source})`);
+  }
+  if (endpoint.log.hasLostEntries) {
+    throw new CallError(
+      'ACL bootstrap no longer allowed (the Raft log has lost entries; accept that loss on the servers, as their log describes)',
+    );
+  }
 }
 
 export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
@@ -86,7 +94,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
   return {
     'ACL.BootstrapTokens': async () => {
       requirePrimary(endpoint);
-      rejectConfiguredBootstrap(endpoint);
+      rejectReservedBootstrap(endpoint);
       const bootstrapIndex = bootstrapIndexOf(endpoint);
       const ResetIndex = bootstrapIndex === 0 ? 0 : await resetIndex(endpoint);
       if (bootstrapIndex !== 0 && ResetIndex === 0) {

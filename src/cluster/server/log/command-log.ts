@@ -52,6 +52,8 @@ export interface CommandLog {
    * the server has not caught up with a leader since it started.
    */
   readonly stateAgeNs: number;
+  /** Whether the state lacks entries that damaged files have lost, and the operator has not accepted that. */
+  readonly hasLostEntries: boolean;
 }
 
 /** A state snapshot with its log position. Its data can be read repeatedly. */

@@ -54,6 +54,7 @@ export class MemoryLog implements Consensus {
   readonly lastContactNs = 0;
   readonly isCurrent = true;
   readonly stateAgeNs = 0;
+  readonly hasLostEntries = false;
   readonly leaderAddress: string;
   readonly peers: readonly string[];
   readonly configuration: Configuration;

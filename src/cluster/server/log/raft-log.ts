@@ -104,6 +104,9 @@ export class RaftLog implements Consensus {
   get hasCommittedState(): boolean {
     return this.#node.hasCommittedState;
   }
+  get hasLostEntries(): boolean {
+    return this.#node.health.loss?.lost !== undefined;
+  }
   get diskFailure(): string | undefined {
     return this.#node.diskFailure?.message;
   }
