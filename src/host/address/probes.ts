@@ -54,6 +54,10 @@ export interface CollectOptions {
   readonly thorough?: boolean;
   /** Uses longer timeouts, for a retry or for callers that do not block startup. */
   readonly waitLonger?: boolean;
+  /** Uses the longer timeout only for the engine, to which the total timeout then does not apply. */
+  readonly waitsForEngine?: boolean;
+  /** The result of an earlier probe of the engine, which is then not queried. */
+  readonly docker?: Finding<DockerFacts>;
   readonly gossipPort: number;
 }
 
@@ -77,8 +81,8 @@ const metadataTimeoutMs = 700;
 const longMetadataTimeoutMs = 3_000;
 
 /**
- * Collects the facts within `probesTotalMs`, unless `waitLonger` is set. Never rejects: a failed source becomes an
- * `absent` finding with the reason.
+ * Collects the facts within `probesTotalMs`, unless `waitLonger` or `waitsForEngine` is set. Never rejects: a failed
+ * source becomes an `absent` finding with the reason.
  */
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
@@ -144,8 +148,11 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
         );
 
   const ecsFile = readEcsFile(deps, variables, total.signal);
+  const waitsForEngine = options.waitsForEngine === true;
+  const engineLimitMs = isLong || waitsForEngine ? longTimeoutMs : dockerTimeoutMs;
+  const engineSignal = waitsForEngine ? new AbortController().signal : total.signal;
   const [docker, file, ecsTask] = await Promise.all([
-    probeDocker(deps, container, ecsFile, isLong ? longTimeoutMs : dockerTimeoutMs, total.signal),
+    options.docker ?? probeDocker(deps, container, ecsFile, engineLimitMs, engineSignal),
     ecsFile,
     readEcsTask(deps, variables, total.signal, isLong ? longTimeoutMs : undefined),
   ]);

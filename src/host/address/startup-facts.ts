@@ -4,26 +4,39 @@
  */
 import { type Logger, sleep } from '../../base/interfaces/index.ts';
 import type { EnvironmentFacts, Finding, ProbeDeps } from '../environment/index.ts';
-import { collectFacts, type CollectOptions } from './probes.ts';
+import { collectFacts, type CollectOptions, probesTotalMs } from './probes.ts';
 
 /** The delay before the second attempt, in ms. It gives a throttled or starting service time to recover. */
 const retryDelayMs = 250;
+/** The time after which the wait for the engine is logged, in ms. All other probes of the first attempt have ended by then. */
+const slowEngineMs = probesTotalMs + 500;
 
 /**
  * Probes the environment with short timeouts. If a probe that affects the agent's addresses fails, the environment is
- * probed once more with long timeouts.
+ * probed once more with long timeouts. An engine on which they depend gets the long timeout at once, because a busy
+ * engine would have to do the work of an aborted request again.
  */
 export async function collectStartupFacts(
   deps: ProbeDeps,
   options: CollectOptions,
   logger: Logger,
 ): Promise<EnvironmentFacts> {
-  const first = await collectFacts(deps, options);
-  const failures = failuresOf(first, options);
+  // The host address for published ports is no reason to wait, because it is refreshed later.
+  const waitsForEngine = !options.decided || options.needsPorts === true;
+  const notice = deps.clock.after(slowEngineMs, () =>
+    logger.info('address detection is waiting for the Docker daemon'),
+  );
+  const first = await collectFacts(deps, { ...options, waitsForEngine }).finally(() => notice.cancel());
+  const failures = failuresOf(first);
   if (failures.length === 0) return first;
   logger.info('address detection failed; retrying with a longer timeout', { error: failures.join('; ') });
   await sleep(deps.clock, retryDelayMs);
-  const second = await collectFacts(deps, { ...options, waitLonger: true });
+  const isEngineHung = waitsForEngine && first.docker.state === 'absent' && first.docker.silent === true;
+  const second = await collectFacts(deps, {
+    ...options,
+    waitLonger: true,
+    ...(isEngineHung && { docker: first.docker }),
+  });
   return {
     ...second,
     docker: better(first.docker, second.docker),
@@ -33,14 +46,8 @@ export async function collectStartupFacts(
   };
 }
 
-function failuresOf({ docker, ecsFile, ecsTask, cloud }: EnvironmentFacts, options: CollectOptions): string[] {
-  // A failed probe of the container engine is retried only if it timed out and the agent needs the engine to find its
-  // own address or ports. A missing engine socket is normal. The host address for published ports needs no retry,
-  // because it is refreshed later.
-  const waitsForEngine = docker.state === 'absent' && docker.silent && (!options.decided || options.needsPorts);
-  return [...(waitsForEngine ? [docker] : []), ecsFile, ecsTask, cloud].flatMap((finding) =>
-    finding.state === 'absent' ? [finding.why] : [],
-  );
+function failuresOf({ ecsFile, ecsTask, cloud }: EnvironmentFacts): string[] {
+  return [ecsFile, ecsTask, cloud].flatMap((finding) => (finding.state === 'absent' ? [finding.why] : []));
 }
 
 function better<T>(first: Finding<T>, second: Finding<T>): Finding<T> {

@@ -91,7 +91,7 @@ describe('the second attempt after probes have failed at startup', () => {
   });
 
   test.each([1_000, 2_000])(
-    'a second attempt reaches the Docker daemon if reading the local files takes %i ms',
+    'the probe reaches the Docker daemon if reading the local files takes %i ms',
     async (readMs) => {
       const engine = (clock: Clock): Partial<DockerEngine> => ({
         endpoint: 'unix:///docker.sock',
@@ -111,7 +111,7 @@ describe('the second attempt after probes have failed at startup', () => {
     [{ decided: true, needsPorts: true }, 'found'],
     [{ decided: true, hostAddress: { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 } }, 'absent'],
   ])(
-    "a slow Docker daemon is probed again only if the agent's address or ports depend on it (options %j, result %s)",
+    'the agent waits for a slow Docker daemon only if its address or ports depend on it (options %j, result %s)',
     async (options, state) => {
       const slowEngine = (clock: Clock): Partial<DockerEngine> => ({
         endpoint: 'unix:///docker.sock',
@@ -122,4 +122,23 @@ describe('the second attempt after probes have failed at startup', () => {
       expect(facts.docker.state).toBe(state);
     },
   );
+});
+
+test.each([
+  { daemon: 'a busy Docker daemon', responseMs: 1_000, files: {}, state: 'found' },
+  {
+    daemon: 'a hung Docker daemon beside a failing metadata service',
+    responseMs: 60_000,
+    files: onEc2,
+    state: 'absent',
+  },
+])('$daemon is probed only once at startup', async ({ responseMs, files, state }) => {
+  let probes = 0;
+  const engine = (clock: Clock): Partial<DockerEngine> => ({
+    endpoint: 'unix:///docker.sock',
+    version: () => Promise.resolve({}),
+    info: () => (probes++, sleep(clock, responseMs).then(() => ({}))),
+  });
+  const facts = await collect((clock) => ({ docker: engine(clock) as DockerEngine, files }));
+  expect({ state: facts.docker.state, probes }).toEqual({ state, probes: 1 });
 });
