@@ -8,7 +8,7 @@ import type { ComposeCluster } from '../../engine/calls-by-name/compose-cluster.
 import type { Machine } from '../../engine/production/machine.ts';
 
 /** Portolan has the default ports. */
-const ports = { server: 18300, serf_lan: 18301, serf_wan: 18302, http: 18500, dns: 18600 } as const;
+export const ports = { server: 18300, serf_lan: 18301, serf_wan: 18302, http: 18500, dns: 18600 } as const;
 
 export interface CheckedService {
   readonly name: string;
@@ -40,13 +40,13 @@ export class ConsulCluster {
     return consul;
   }
 
-  /** Starts a server on a host of Portolan's servers, and a client agent on any other. It ends with its host. */
-  async startAgent(host: Machine, services: readonly CheckedService[]): Promise<void> {
+  /** Returns the configuration of a server for a host of Portolan's servers, and of a client agent for any other. */
+  configOf(host: Machine): object {
     const servers = this.#cluster.hosts;
     const isServer = servers.includes(host);
     const certificate = join(this.#certificates, `dc1-${isServer ? 'server' : 'client'}-consul-0`);
     const tokens = { agent: this.#token, default: this.#token, ...(isServer && { master: this.#token }) };
-    const config = {
+    return {
       ...(isServer && { server: true, bootstrap_expect: servers.length }),
       data_dir: 'consul-data',
       bind_addr: host.address,
@@ -64,12 +64,15 @@ export class ConsulCluster {
       acl: { enabled: true, default_policy: 'deny', tokens },
       ui: true,
       telemetry: { prometheus_retention_time: '10m' },
-      services,
     };
+  }
+
+  /** Starts an agent without a container. It ends with its host. */
+  async startAgent(host: Machine, services: readonly CheckedService[]): Promise<void> {
     await host.sh(
       'printf %s "$2" >consul.json; setsid "$1" agent -config-file=consul.json >consul.log 2>&1 &',
       this.#program,
-      JSON.stringify(config),
+      JSON.stringify({ ...this.configOf(host), services }),
     );
   }
 
