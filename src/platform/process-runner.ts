@@ -4,7 +4,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Clock, ProcessResult, ProcessRunner, Timer } from '../base/interfaces/index.ts';
-import { TailBuffer } from '../base/lib/index.ts';
+import { startTimeout, TailBuffer } from '../base/lib/index.ts';
 
 /** Go's texts for why a program cannot start, by system error. */
 const startTexts: Readonly<Record<string, string>> = {
@@ -78,7 +78,7 @@ export class SystemProcessRunner implements ProcessRunner {
         }
       };
       const onAbort = (): void => killGroup();
-      const timer = this.#clock.after(options.timeoutMs, () => {
+      const timer = startTimeout(this.#clock, options.timeoutMs, () => {
         timedOut = true;
         killGroup();
         options.onTimeout?.(output.bytes());

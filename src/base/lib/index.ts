@@ -80,6 +80,7 @@ export { followQuery } from './async/follow-query.ts';
 export { rateLimitedLogger } from './logging/rate-limited-logger.ts';
 export { withChildAbort } from './async/child-abort.ts';
 export { waitAtMost, withTimeout } from './async/timeout.ts';
+export { startTimeout } from './async/timeout-timer.ts';
 export {
   runSync,
   runSliced,

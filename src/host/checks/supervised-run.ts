@@ -4,7 +4,7 @@
  * that ends by its own timeout needs no such signal, which saves creating and aborting one for each run.
  */
 import type { Clock, Logger } from '../../base/interfaces/index.ts';
-import { messageOf } from '../../base/lib/index.ts';
+import { messageOf, startTimeout } from '../../base/lib/index.ts';
 import { timeoutOutput } from './output-limit.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 
@@ -58,10 +58,13 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
     signal.removeEventListener('abort', end);
     run.abort(runEnded);
   };
-  const deadlineMs = timeoutMs + (runner.graceMs ?? reportGraceMs);
-  const deadline = clock.after(deadlineMs, () => {
-    report({ status: 'critical', output: timeoutOutput(timeoutMs, '') });
-    end();
+  const graceMs = runner.graceMs ?? reportGraceMs;
+  // The grace period begins when the agent notices the timeout, so that a stall of its process cannot use it up.
+  let deadline = clock.after(timeoutMs, () => {
+    deadline = startTimeout(clock, graceMs, () => {
+      report({ status: 'critical', output: timeoutOutput(timeoutMs, '') });
+      end();
+    });
   });
   if (run !== undefined) signal.addEventListener('abort', end);
 
@@ -76,7 +79,7 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
     isFinished = true;
     end();
   };
-  return { deadlineMs, settled, finished: execute(), isFinished: () => isFinished };
+  return { deadlineMs: timeoutMs + graceMs, settled, finished: execute(), isFinished: () => isFinished };
 }
 
 /** The abort reason of all runs. It is shared, so that no stack trace is captured for each run. */

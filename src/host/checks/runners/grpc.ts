@@ -7,7 +7,7 @@ import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { hostPort, messageOf, splitHostPort, withTimeout } from '../../../base/lib/index.ts';
+import { hostPort, messageOf, splitHostPort, startTimeout, withTimeout } from '../../../base/lib/index.ts';
 import type { CheckRunner } from '../runner.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
@@ -125,7 +125,7 @@ export function grpcRunner(options: {
             },
           );
           const onAbort = (): void => call.cancel();
-          const timer = options.clock.after(timeoutMs, () => {
+          const timer = startTimeout(options.clock, timeoutMs, () => {
             timedOut = true;
             call.cancel();
           });

@@ -1,6 +1,6 @@
 /** Runs one network probe until its first result, its timeout or an abort, and then cleans up. */
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { messageOf } from '../../../base/lib/index.ts';
+import { messageOf, startTimeout } from '../../../base/lib/index.ts';
 import type { CheckResult } from '../runner.ts';
 
 /** The default timeout of network checks, in ms. */
@@ -41,7 +41,7 @@ export function runProbe(
       }
     };
     const onAbort = (): void => finish(undefined);
-    const timer = clock.after(timeoutMs, () => finish(onTimeout()));
+    const timer = startTimeout(clock, timeoutMs, () => finish(onTimeout()));
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       close = start(finish);

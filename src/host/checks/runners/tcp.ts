@@ -1,7 +1,7 @@
 /** TCP checks connect, optionally with TLS, and close the connection at once. */
 import type { LookupFunction } from 'node:net';
 import type { Clock, Timer } from '../../../base/interfaces/index.ts';
-import { splitHostPort } from '../../../base/lib/index.ts';
+import { splitHostPort, startTimeout } from '../../../base/lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
@@ -44,7 +44,7 @@ export function tcpRunner(options: {
         const waitForClose = (): void => {
           socket.once('data', pass);
           socket.once('end', () => end({ status: 'critical', output: `${kind} connect ${target}: ${closedText}` }));
-          closeTimer = options.clock.after(Math.min(closeWaitMs, options.timeoutMs / 2), pass);
+          closeTimer = startTimeout(options.clock, Math.min(closeWaitMs, options.timeoutMs / 2), pass);
         };
         socket.once(
           secure === undefined ? 'connect' : 'secureConnect',
