@@ -72,10 +72,23 @@ has_leader() { docker exec portolan portolan health -leader >/dev/null 2>&1; }
 
 has_crashed() { [ "$(docker inspect --format '{{.RestartCount}}' portolan)" != 0 ]; }
 
+# The kernel's tables have the API's port 8500 as 2134, and the state LISTEN as 0A.
+is_listening() {
+  pid=$(docker inspect --format '{{.State.Pid}}' portolan)
+  grep -qs ':2134 0*:0000 0A ' "/proc/$pid/net/tcp" "/proc/$pid/net/tcp6"
+}
+
+# A log in JSON lacks the line, and the API may have another port. If the log cannot be read, the start is not awaited.
+has_started() {
+  log=$(docker logs portolan 2>&1) || return 0
+  case $log in *'agent running!'*) return 0 ;; esac
+  is_listening
+}
+
 # Until the agent listens, `portolan health` starts Node.js, which takes CPU time from the agent while lookups wait for it.
 await_start() {
   for _ in $(seq "$restart_s"); do
-    if docker logs portolan 2>&1 | grep -q 'agent running!' || has_crashed; then return 0; fi
+    if has_started || has_crashed; then return 0; fi
     sleep 1
   done
 }

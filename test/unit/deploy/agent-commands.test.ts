@@ -361,6 +361,17 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       ]);
     });
 
+    test.each([
+      ['cannot be read', 'failure', 'logs portolan\n'],
+      ['is in JSON', `${a}/net/tcp`, '   0: 0100007F:2134 00000000:0000 0A 00000000:00000000 00:00000000\n'],
+    ])('does not keep waiting for the start of an agent whose log %s', async (_name, file, text) => {
+      fake.addCluster({ [a]: 'server' });
+      fake.write(`${a}/log`, '{"@level":"info","@message":"Synced node info"}\n');
+      fake.write(file, text);
+      await succeeds('upgrade');
+      expect(fake.calls(/ logs portolan/)).toHaveLength(1);
+    });
+
     test('starts all servers with their new addresses before it waits for a leader', async () => {
       fake.addCluster({ [d]: 'host', ...threeServers });
       fake.write('quorum', '2');
