@@ -21,7 +21,8 @@ const repository = join(import.meta.dirname, '../..');
 
 export type ReleasedVersion = keyof typeof releaseCommits;
 
-const ownVersion = (JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as { version: string }).version;
+export const ownVersion = (JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as { version: string })
+  .version;
 
 export const allReleases = Object.keys(releaseCommits) as readonly ReleasedVersion[];
 /** An upgrade on real programs tells two builds apart by their numbers, so it omits the release with this checkout's. */

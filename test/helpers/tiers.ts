@@ -69,6 +69,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/check-warnings.',
     'engine/compatible-image.',
     'engine/container-dns-callers.',
+    'engine/deployment/agent-upgrade.',
     'engine/deployment/exact-values.',
     'engine/deployment/installed-command.',
     'engine/deployment/package-image.',

@@ -84,10 +84,19 @@ export class Deployment {
     await Promise.all(hosts.map(prepare));
   }
 
+  /** Starts the hosts, installs the command `portolan` on the workstation, and publishes the tutorial's images. */
+  async prepare(): Promise<void> {
+    await Promise.all([
+      this.boot(),
+      this.workstation.installCommand(this.#directory),
+      this.#mirror.fill(this.#busybox),
+    ]);
+  }
+
   /** Follows the tutorial from the installed package up to the first call by name, and returns the output of that call. */
   async followTutorial(): Promise<string> {
-    await Promise.all([this.boot(), this.workstation.installCommand(this.#directory)]);
-    await Promise.all([this.#mirror.fill(this.#busybox), this.workstation.follow(2)]);
+    await this.prepare();
+    await this.workstation.follow(2);
     await this.workstation.follow(3);
     await this.workstation.follow(3, 1);
     this.#network = 'shop_default';
