@@ -70,6 +70,8 @@ start() {
 
 has_leader() { docker exec portolan portolan health -leader >/dev/null 2>&1; }
 
+current_run() { docker inspect --format '{{.State.StartedAt}} {{.State.Running}}' portolan 2>/dev/null || true; }
+
 has_crashed() { [ "$(docker inspect --format '{{.RestartCount}}' portolan)" != 0 ]; }
 
 # The kernel's tables have the API's port 8500 as 2134, and the state LISTEN as 0A.
@@ -126,11 +128,14 @@ if [ $# = 0 ]; then
   start
   exit
 fi
+previous_run=$(current_run)
 if start && await_leader "$1"; then exit; fi
 
-docker logs --tail=20 portolan || true
 tar -xf previous.tar
 use_image portolan:previous
+# Compose stops the agent only after it has accepted its files and has created the new container.
+[ "$(current_run)" != "$previous_run" ] || fail 'The new container was not created, so the previous agent keeps running.'
+docker logs --tail=20 portolan || true
 start
 await_leader "$1" || fail 'Neither the new nor the previous agent found a leader.'
 fail 'The new agent found no leader, so the previous one runs again. The log of the new one is above.'

@@ -354,7 +354,7 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       const steps = fake.calls(step).map((line) => step.exec(line)![1]!);
       const replacement = steps.indexOf('compose up');
       expect(steps.slice(replacement - 1, replacement + 3)).toEqual([
-        'update --cpu-shares 10240 portolan',
+        'update --cpu-shares 20480 portolan',
         'compose up',
         'logs portolan',
         'exec portolan portolan health -leader',
@@ -370,6 +370,17 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       fake.write(file, text);
       await succeeds('upgrade');
       expect(fake.calls(/ logs portolan/)).toHaveLength(1);
+    });
+
+    test('restores the settings without a restart if Compose rejects the new ones', async () => {
+      fake.addCluster({ [a]: 'server' });
+      await succeeds('upgrade');
+      const settings = fake.read(`${a}/home/agent/.env`);
+      fake.write('calls', '');
+      fake.write('cluster/agent.env', 'PORTOLAN_CPU_SHARES=high');
+      fake.write('failure', 'compose up');
+      await fails('upgrade', 'the previous agent keeps running');
+      expect([fake.calls(/ compose up/).length, fake.read(`${a}/home/agent/.env`)]).toEqual([1, settings]);
     });
 
     test('starts all servers with their new addresses before it waits for a leader', async () => {
@@ -422,7 +433,7 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
           'compose up',
           [1, 2].flatMap(() => ['kill', 'compose up', 'start']),
         ],
-        ['Compose rejects its files', 'failure', 'compose up\ncompose config', ['compose up', 'compose up']],
+        ['Compose rejects its files', 'failure', 'compose up\ncompose config', ['compose up']],
       ])('leaves the previous one running if %s', async (_, file, text, expected) => {
         fake.addCluster({ [a]: 'server' });
         fake.write(`${a}/version`, 'Portolan v0.6.0\n');
