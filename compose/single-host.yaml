@@ -14,7 +14,7 @@ services:
     container_name: portolan
     network_mode: host
     restart: unless-stopped
-    cpu_shares: 10240
+    cpu_shares: ${PORTOLAN_CPU_SHARES:-20480}
     command: agent -server -bootstrap-expect=1 -bind=127.0.0.1 -registrator -ui -virtual-addresses -container-dns
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock

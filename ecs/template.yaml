@@ -484,7 +484,7 @@ Resources:
                     local member instances more
                     run=(
                       --name "$container" --restart unless-stopped --stop-timeout 30
-                      --cpu-shares 10240
+                      --cpu-shares 20480
                       --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
                       --group-add "$(stat -c %g "$DOCKER_SOCKET")"
                       -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"

@@ -222,7 +222,7 @@ define_container() {
   run=(
     --name "$container" --restart unless-stopped --stop-timeout 30
     # Shares reserve nothing in ECS.
-    --cpu-shares 10240
+    --cpu-shares 20480
     --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
     --group-add "$(stat -c %g "$DOCKER_SOCKET")"
     # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.

@@ -20,7 +20,7 @@ services:
     image: ${PORTOLAN_IMAGE:-portolan}
     container_name: portolan
     restart: unless-stopped
-    cpu_shares: ${PORTOLAN_CPU_SHARES:-10240} # The agent restarts quickly on a busy host (docs/operations/sizing.md).
+    cpu_shares: ${PORTOLAN_CPU_SHARES:-20480} # The agent restarts quickly on a busy host (docs/operations/sizing.md).
     network_mode: host # The node has the host's name and address. The API and the web UI listen on its loopback.
     command:
       - agent

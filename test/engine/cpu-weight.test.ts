@@ -95,7 +95,8 @@ describe.skipIf(isSkipped)("the agent's CPU weight", { tags: 'release', timeout 
     );
     expect(await host.shares()).toBe(1024);
     await host.install(hostFile, '', '60');
-    expect(await host.shares()).toBe(10_240);
+    expect(await host.shares()).toBe(20_480);
+    await expect(host.install(hostFile, 'PORTOLAN_CPU_SHARES=high', '60')).rejects.toThrow('agent keeps running');
     await host.install(hostFile, 'PORTOLAN_CPU_SHARES=0', '60');
     expect(await host.shares()).toBe(1024);
     host.override({ cpu_shares: 512 });

@@ -134,7 +134,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toMatch(
           network === 'host' ? /^host$/ : /^(bridge|default)$/,
         );
-        expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.CpuShares}}', 'portolan')).toBe('10240');
+        expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.CpuShares}}', 'portolan')).toBe('20480');
         await waitForJoin(instanceName);
         const requests = instance.requests.slice(before);
         expect(requests.filter(({ name }) => name === 'ec2').map(({ status }) => status)).toEqual([200, 200]);

@@ -14,7 +14,7 @@ import { measureRestart } from './restart.ts';
 
 const isQuick = process.argv.includes('--quick');
 /** The first value is the kernel's default. */
-const allShares = isQuick ? [10_240] : [1024, 4096, 10_240, 20_480];
+const allShares = isQuick ? [20_480] : [1024, 4096, 10_240, 20_480, 40_960];
 const busyContainers = isQuick ? 1 : 12;
 const windowMs = isQuick ? 500 : 2_000;
 const cgroupVersion = existsSync('/sys/fs/cgroup/cgroup.controllers') ? 2 : 1;

@@ -11,7 +11,7 @@ const [shares] = numbersIn('docs/operations/sizing.md', /\*\*(\d+) CPU shares\*\
 
 test.each([
   ['compose/host/compose.yaml', /^ +cpu_shares: \$\{PORTOLAN_CPU_SHARES:-(\d+)\}/gm],
-  ['compose/single-host.yaml', /^ +cpu_shares: (\d+)/gm],
+  ['compose/single-host.yaml', /^ +cpu_shares: \$\{PORTOLAN_CPU_SHARES:-(\d+)\}/gm],
   ['ecs/user-data.sh', /--cpu-shares (\d+)/g],
   ['ecs/template.yaml', /--cpu-shares (\d+)/g],
 ])('%s gives the agent the CPU shares that the manual states', (path, pattern) => {
