@@ -42,7 +42,7 @@ test('the Compose file and the docker run command of a single host start the sam
     container_name: values.name,
     network_mode: values.network,
     restart: values.restart,
-    cpu_shares: Number(values['cpu-shares']),
+    cpu_shares: `\${PORTOLAN_CPU_SHARES:-${values['cpu-shares']}}`,
     user: values.user,
     entrypoint: values.entrypoint,
     environment: toMap(values.env),
