@@ -165,7 +165,7 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
   const port = portOf(url);
   return new Promise((resolve, reject) => {
     const { method, lookup } = options;
-    // Unused options are left out, because Node.js copies all of them several times for each request.
+    // Unused options are omitted, because Node.js copies all of them several times for each request.
     const target: RequestOptions = {
       host,
       port,
