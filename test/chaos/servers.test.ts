@@ -19,6 +19,8 @@ const readTimeoutMs = 10_000;
 /** The time limit for a membership change (ms). Autopilot runs every 10 s, and a graceful leave takes time too. */
 const changeLimitMs = 60_000;
 const quorumOfThree = 3;
+/** The writes before a fault. They fill most of the log, and more would make a test depend on the machine's speed. */
+const writesBeforeFault = 200;
 /**
  * The pause between two writes of a writer during a migration step (ms). A step mostly waits for autopilot and for the
  * leave, so a higher write rate would only use CPU time.
@@ -124,14 +126,14 @@ async function untilResponds(server: Member): Promise<void> {
 describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s servers', (kind: Kind) => {
   let cluster: Cluster;
 
-  beforeEach(async ({ onTestFailed }) => {
+  beforeEach(async () => {
     cluster = newCluster();
-    onTestFailed(() => cluster.keepLogs());
     for (const name of ['s1', 's2', 's3']) cluster.add({ name, kind, server: true });
     await cluster.startAll();
   });
 
-  afterEach(async () => {
+  afterEach(async ({ task }) => {
+    if (task.result?.state === 'fail') cluster?.keepLogs();
     await cluster?.close();
   });
 
@@ -196,7 +198,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
   test('peers.json recovers the cluster from a lost quorum', { timeout: 180_000 }, async () => {
     const [s1, s2, s3] = cluster.servers as [Member, Member, Member];
     const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load' });
-    await waitUntil('some writes', () => load.acknowledged > 200);
+    await waitUntil('some writes', () => load.acknowledged > writesBeforeFault);
     await load.stop();
     await untilEqual(cluster.servers);
     for (const server of cluster.servers) await server.kill();
@@ -222,7 +224,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
     { timeout: 120_000 },
     async () => {
       const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load', restMs: 0 });
-      await waitUntil('some writes', () => load.acknowledged > 1_000);
+      await waitUntil('some writes', () => load.acknowledged > writesBeforeFault);
       await load.stop();
       const victim = cluster.servers[0]!;
       await victim.kill();
