@@ -21,8 +21,8 @@ jobs:
   part:
     name: ${{ matrix.part }}
     runs-on: ubuntu-latest
-    # The longest part, `release:comparisons`, takes about 50 minutes with full caches.
-    timeout-minutes: 120
+    # The longest part, `release:comparisons`, can take 90 minutes on two cores, and longer with empty caches.
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
