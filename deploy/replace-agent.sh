@@ -10,6 +10,8 @@ set -eu
 
 # How long containers repeat their lookups while the agent's DNS port is closed, in seconds. It is the agent's own time.
 restart_s=15
+# The agent's CPU weight, in shares. docs/operations/sizing.md explains the value.
+default_cpu_shares=20480
 
 fail() {
   echo "$*"
@@ -38,6 +40,13 @@ kill_agent() {
 is_weight_rejected() {
   case $1 in *cpu.weight* | *'controller `cpu` is not available'*) return 0 ;; esac
   return 1
+}
+
+# The Compose file has no weight by default, because only this script can retry a rejected start. The default changes in
+# the host's copy, so that it also applies to a later `docker compose up`, and does not become one of the user's settings.
+set_default_weight() {
+  text=$(sed "s/{PORTOLAN_CPU_SHARES:-0}/{PORTOLAN_CPU_SHARES:-$default_cpu_shares}/" next/compose.yaml)
+  printf '%s\n' "$text" >next/compose.yaml
 }
 
 # Lookups also wait while the running agent stops, and up to version 0.7.0 it has no CPU weight.
@@ -109,7 +118,10 @@ await_leader() {
 use_image() { docker tag "$1" portolan && docker tag "$1" portolan:installed; }
 
 new_image=portolan:installed
-[ ! -e next/compose.yaml ] || new_image=portolan:next
+if [ -e next/compose.yaml ]; then
+  new_image=portolan:next
+  set_default_weight
+fi
 
 if [ $# = 1 ]; then
   docker tag "$(docker inspect --format '{{.Image}}' portolan)" portolan:previous || {

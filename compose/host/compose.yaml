@@ -10,7 +10,8 @@
 #   PORTOLAN_ADVERTISE_ADDR   the address at which other hosts reach this one, if the agent detects another one
 #   PORTOLAN_BIND_ADDR        the only address on which the agent accepts other agents, and which it then advertises
 #   PORTOLAN_LOCAL_CONFIG     more settings in JSON or HCL, which override those below
-#   PORTOLAN_CPU_SHARES       another CPU weight, or 0 for none, which Podman needs on a host without the CPU controller
+#   PORTOLAN_CPU_SHARES       the CPU weight, or 0 for none. Set it to 20480, the default with `portolan host`, unless the
+#                             host runs Podman without the CPU controller.
 #   DOCKER_SOCKET_DIR         the directory of docker.sock, if it is not /var/run
 #   DOCKER_SOCKET             a socket with another name, such as Podman's
 name: portolan
@@ -20,7 +21,7 @@ services:
     image: ${PORTOLAN_IMAGE:-portolan}
     container_name: portolan
     restart: unless-stopped
-    cpu_shares: ${PORTOLAN_CPU_SHARES:-20480} # The agent restarts quickly on a busy host (docs/operations/sizing.md).
+    cpu_shares: ${PORTOLAN_CPU_SHARES:-0} # A weight speeds up restarts on a busy host (docs/operations/sizing.md).
     network_mode: host # The node has the host's name and address. The API and the web UI listen on its loopback.
     command:
       - agent

@@ -1,5 +1,5 @@
-// Installs `compose/host` with the script of `portolan host`, on hosts with and without the CPU controller. A BusyBox
-// container takes the agent's place, because only the runtime applies the weight.
+// Installs `compose/host` manually and with the script of `portolan host`, on hosts with and without the CPU controller.
+// A BusyBox container takes the agent's place, because only the runtime applies the weight.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -64,6 +64,12 @@ async function startHost(kind: EngineKind, mounts = 'true', composeVersion = '5'
     override,
     sh,
     isRunning: async (): Promise<boolean> => (await inspect('{{.State.Running}}')) === 'true',
+    startManually(settings = ''): Promise<string> {
+      write('compose.yaml', hostFile);
+      write('cluster.secret', '');
+      write('.env', `PORTOLAN_IMAGE=portolan:next\n${settings}\n`);
+      return sh('-c', 'docker compose up -d');
+    },
     /** Replaces the agent. With `seconds`, the script returns to the previous one after a failure. */
     install(file: string, settings = '', ...seconds: readonly string[]): Promise<string> {
       mkdirSync(join(directory, 'next'));
@@ -96,12 +102,22 @@ describe.skipIf(isSkipped)("the agent's CPU weight", { tags: 'release', timeout 
     expect(await host.shares()).toBe(1024);
     await host.install(hostFile, '', '60');
     expect(await host.shares()).toBe(20_480);
+    await host.sh('-c', 'docker compose up -d --force-recreate');
+    expect(await host.shares()).toBe(20_480);
     await expect(host.install(hostFile, 'PORTOLAN_CPU_SHARES=high', '60')).rejects.toThrow('agent keeps running');
     await host.install(hostFile, 'PORTOLAN_CPU_SHARES=0', '60');
     expect(await host.shares()).toBe(1024);
     host.override({ cpu_shares: 512 });
     await host.install(hostFile, '', '60');
     expect(await host.shares()).toBe(512);
+  });
+
+  test('applies to a manual start only if the user sets it', async () => {
+    const host = await startHost('docker-28');
+    await host.startManually();
+    expect(await host.shares()).toBe(1024);
+    await host.startManually('PORTOLAN_CPU_SHARES=20480');
+    expect(await host.shares()).toBe(20_480);
   });
 
   test.each([
@@ -111,6 +127,8 @@ describe.skipIf(isSkipped)("the agent's CPU weight", { tags: 'release', timeout 
     ['podman-5', 'v2', true],
   ] as const)('does not prevent a start on %s with cgroup %s and no CPU controller', async (kind, version, retries) => {
     const host = await startHost(kind, withoutController[version]);
+    await host.startManually();
+    expect(await host.isRunning()).toBe(true);
     await host.install(fileWithoutWeight);
     const output = await host.install(hostFile, '', '60');
     expect(output.includes('starts without a CPU weight')).toBe(retries);

@@ -53,9 +53,11 @@ export interface Hosts {
 async function startPortolan(cluster: ComposeCluster, host: Machine, { directory }: Release): Promise<void> {
   await host.sh(
     `docker tag portolan ${currentImage}
-     cp -r "$1" agent; cp "$2" agent/cluster.secret; cd agent; docker compose --progress quiet up -d`,
-    join(directory, 'compose/host'),
+     docker tag portolan portolan:next; mkdir -p agent/next; cd agent
+     cp "$1" next; cp "$2" next/cluster.secret; touch next/.env; sh "$3"`,
+    join(directory, 'compose/host/compose.yaml'),
     join(cluster.directory, 'secrets/server.secret'),
+    join(directory, 'deploy/replace-agent.sh'),
   );
 }
 

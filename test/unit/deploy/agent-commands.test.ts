@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { renameSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { expandTemplate } from '../../../src/base/config/address-templates.ts';
@@ -345,6 +345,14 @@ describe.skipIf(process.platform !== 'linux')('the agent commands of cluster.sh'
       await waitUntil('a working agent', () => fake.has(`${a}/leader`), 30_000);
       fake.write('cluster/agent.env', '');
       await succeeds('upgrade');
+    });
+
+    test('installs the Compose file with a default CPU weight, and changes nothing else in it', async () => {
+      fake.addCluster({ [a]: 'server' });
+      await succeeds('upgrade');
+      const shipped = readFileSync(new URL('../../../compose/host/compose.yaml', import.meta.url), 'utf8');
+      const expected = shipped.replace(/cpu_shares: \S+/, 'cpu_shares: ${PORTOLAN_CPU_SHARES:-20480}');
+      expect(fake.read(`${a}/home/agent/compose.yaml`)).toBe(expected);
     });
 
     test('gives the running agent its CPU weight first, and waits for the start of the new one before it probes it', async () => {

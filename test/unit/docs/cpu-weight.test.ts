@@ -10,12 +10,18 @@ const numbersIn = (path: string, pattern: RegExp): number[] =>
 const [shares] = numbersIn('docs/operations/sizing.md', /\*\*(\d+) CPU shares\*\*/g);
 
 test.each([
-  ['compose/host/compose.yaml', /^ +cpu_shares: \$\{PORTOLAN_CPU_SHARES:-(\d+)\}/gm],
+  ['deploy/replace-agent.sh', /^default_cpu_shares=(\d+)$/gm],
   ['compose/single-host.yaml', /^ +cpu_shares: \$\{PORTOLAN_CPU_SHARES:-(\d+)\}/gm],
   ['ecs/user-data.sh', /--cpu-shares (\d+)/g],
   ['ecs/template.yaml', /--cpu-shares (\d+)/g],
 ])('%s gives the agent the CPU shares that the manual states', (path, pattern) => {
   expect(numbersIn(path, pattern)).toEqual([shares]);
+});
+
+test('compose/host has no weight by default, and recommends these shares', () => {
+  expect(numbersIn('compose/host/compose.yaml', /^ +cpu_shares: \$\{PORTOLAN_CPU_SHARES:-(\d+)\}/gm)).toEqual([0]);
+  expect(numbersIn('compose/host/compose.yaml', /^# +PORTOLAN_CPU_SHARES .* Set it to (\d+)/gm)).toEqual([shares]);
+  expect(numbersIn('docs/operations/sizing.md', /write `PORTOLAN_CPU_SHARES=(\d+)`/g)).toEqual([shares]);
 });
 
 test('both docker run commands of the installation page give the agent these shares', () => {
