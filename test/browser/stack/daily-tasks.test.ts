@@ -336,8 +336,11 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
 
     await page.mouse.move(700, 10);
     await row('edge-old').waitFor({ state: 'detached' });
-    expect((await positions())[0]).toMatch(/^aaa-new /);
+    // Failures come first, and the other rows are sorted by name.
+    const firstRow = async (): Promise<string | undefined> => (await positions())[0];
+    await expect.poll(firstRow, slowly).toMatch(/^monitoring-grafana-1 /);
     stack.setHealth('monitoring-grafana-1', 200, 'OK');
+    await expect.poll(firstRow, slowly).toMatch(/^aaa-new /);
     stack.nodes[0]!.engine.remove('aaa-new');
   });
 
