@@ -225,6 +225,23 @@ test.each([
   expect(await codesOf(['doctor', '-cluster'], [web, instance('h3', 'web')], reports)).toEqual(codes);
 });
 
+test.each([
+  ['prints nothing', healthStartingNote, []],
+  ['prints an error', `refused\n${healthStartingNote}`, ['warning check_failing']],
+])(
+  'a long start beside a healthy instance is reported only with output: its probe %s',
+  async (_name, Output, codes) => {
+    const web = instance('h2', 'web', {
+      CheckID: 'service:h2:web-1:80:health',
+      Type: 'ttl',
+      Status: 'critical',
+      Output,
+    });
+    const reports = [report('h2', { containers: [container(web, 10 * minute)] }), report('h3')];
+    expect(await codesOf(['doctor', '-cluster'], [web, instance('h3', 'web')], reports)).toEqual(codes);
+  },
+);
+
 test("a service's only instance in its start period fails doctor -cluster, but is not counted as a problem", async () => {
   const check = { CheckID: 'service:h2:web-1:80:health', Type: 'ttl', Status: 'critical', Output: healthStartingNote };
   const web = instance('h2', 'web', check);
