@@ -208,8 +208,14 @@ describe.skipIf(!hasLoopbackRange).concurrent('routine events on the servers', {
     });
     await untilCaughtUp();
 
-    // Without the folder, the leader cannot write a new snapshot either.
     await fallBehind('lost', () => rmSync(folder, { recursive: true }));
+    await untilCaughtUp();
+
+    // With a file in the folder's place, the leader cannot write a new snapshot either.
+    await fallBehind('blocked', () => {
+      rmSync(folder, { recursive: true });
+      writeFileSync(folder, '');
+    });
     for (const server of [leader, follower]) {
       await cluster.until('the problem', async () =>
         (await cluster.problems(server)).some(({ code }) => code === 'server_behind'),
