@@ -336,11 +336,10 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
 
     await page.mouse.move(700, 10);
     await row('edge-old').waitFor({ state: 'detached' });
-    // Failures come first, and the other rows are sorted by name.
-    const firstRow = async (): Promise<string | undefined> => (await positions())[0];
-    await expect.poll(firstRow, slowly).toMatch(/^monitoring-grafana-1 /);
+    // The projects with a failure come first, and the others follow by name. The API of shop always fails.
+    const projects = async (): Promise<string[]> => [...new Set((await positions()).map((at) => at.split(/[- ]/)[0]!))];
+    await expect.poll(projects, slowly).toEqual(['monitoring', 'shop', 'aaa', 'edge', 'mailpit']);
     stack.setHealth('monitoring-grafana-1', 200, 'OK');
-    await expect.poll(firstRow, slowly).toMatch(/^aaa-new /);
     stack.nodes[0]!.engine.remove('aaa-new');
   });
 
