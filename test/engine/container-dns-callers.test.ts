@@ -118,11 +118,15 @@ describe.skipIf(skipReason !== undefined).each([
     await host.end('SIGTERM');
     onTestFinished(() => host.startAgent(), timeout);
     const responses = new Set<string>();
+    const earlierLog = await host.engine.api.logs(proxy);
+    let log = '';
     const hasFailedLookup = async (): Promise<boolean> => {
       responses.add(await request());
-      return (await host.engine.api.logs(proxy)).includes('(2: Server failure)');
+      log = (await host.engine.api.logs(proxy)).slice(earlierLog.length);
+      // Without the agent, Docker 20.10 sends no response instead of SERVFAIL.
+      return log.includes('(2: Server failure)') || (kind === 'system' && log.includes('(110: Operation timed out)'));
     };
-    await waitUntil('a failed lookup', hasFailedLookup, poll.timeout);
+    await waitUntil(() => `a failed lookup in this log:\n${log}`, hasFailedLookup, poll.timeout);
     expect(responses.add(await request())).toEqual(new Set(['web:80']));
   });
 
