@@ -19,8 +19,9 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
+/** Without `--predictable`, V8 serializes the same code to sizes that differ by about 100 bytes. */
 const run = (...args: string[]): Promise<unknown> =>
-  promisify(execFile)(process.execPath, [join(directory, 'portolan.cjs'), ...args], { env: {} });
+  promisify(execFile)(process.execPath, ['--predictable', join(directory, 'portolan.cjs'), ...args], { env: {} });
 
 test('an agent that fails to start leaves no incomplete code for later starts', async () => {
   await run('version');
