@@ -1,8 +1,8 @@
-// Tests the manual as a new user would. It installs Portolan by every method and runs the commands in the README and
-// docs/, in empty folders and without root. When started as root, it switches to an unprivileged user and runs the
-// agents in a separate network namespace, because they use the default ports. It requires git, npm, dig and the npm
-// registry. The blocks of one page share a shell and a running agent. The marker before each block specifies how it is
-// run (blocks.mjs).
+// Tests the manual as a new user would, in empty folders and without root. `run.mjs pages` runs the commands in the
+// README and docs/ from a clone, and `run.mjs packages` installs Portolan from git and from tarballs. When started as
+// root, it switches to an unprivileged user and runs the agents in a separate network namespace, because they use the
+// default ports. It requires git, npm, dig and the npm registry. The blocks of one page share a shell and a running
+// agent. The marker before each block specifies how it is run (manual-blocks.mjs).
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,6 +20,7 @@ const stepMsMax = 400_000;
 const startMsMax = 120_000;
 
 const asUnprivileged = ['setpriv', `--reuid=${unprivilegedId}`, `--regid=${unprivilegedId}`, '--clear-groups', '--'];
+const [subject = 'pages'] = process.argv.slice(2);
 const home = process.env.MANUAL_HOME ?? mkdtempSync(join(tmpdir(), 'portolan-manual-'));
 const prefix = join(home, 'npm');
 const clone = join(home, 'clone');
@@ -73,8 +74,6 @@ function installations() {
     expected: /deploy\/portolan\.cjs[^]*src\/main\.ts/,
   });
   step('npm uninstall -g', 'npm uninstall -g portolan && ! command -v portolan');
-  // This is the first step of `npm start`. It runs here because later steps may have no access to the registry.
-  step('install the packages and build the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
 }
 
 /** The namespace of this part has no network access. */
@@ -158,10 +157,10 @@ if (process.env.MANUAL_PART === undefined) {
   const cloned = spawnSync('git', ['clone', '-q', repository, clone], { stdio: 'inherit' });
   if (cloned.status !== 0) process.exit(1);
   if (isRoot) spawnSync('chown', ['-R', `${unprivilegedId}:${unprivilegedId}`, home]);
-  const self = [process.execPath, join(clone, 'test/manual/run.mjs')];
+  const self = [process.execPath, join(clone, 'test/manual/run.mjs'), subject];
   const parts = {
-    install: isRoot ? [...asUnprivileged, ...self] : self,
-    pages: isRoot
+    online: isRoot ? [...asUnprivileged, ...self] : self,
+    offline: isRoot
       ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', ...asUnprivileged, ...self]
       : self,
   };
@@ -173,10 +172,13 @@ if (process.env.MANUAL_PART === undefined) {
     if (status !== 0) process.exitCode = 1;
   }
   rmSync(home, { recursive: true, force: true });
-} else if (process.env.MANUAL_PART === 'install') {
-  installations();
-} else {
+} else if (process.env.MANUAL_PART === 'online') {
+  if (subject === 'packages') installations();
+  // This is the first step of `npm start`. It runs here because later steps may have no access to the registry.
+  step('install the packages and build the checkout', 'node deploy/build/setup.mjs --build', { cwd: clone });
+} else if (subject === 'packages') {
   offlineInstallation();
+} else {
   await runFromSource();
   await pages();
 }

@@ -10,7 +10,8 @@ const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
 
 /** The steps of a tier besides its own test files. Most repeat other tests in another environment. */
 const furtherSteps: Partial<Record<`${Tier}:${Part}`, () => Step[]>> = {
-  'ci:interop': () => [manualStep],
+  'ci:interop': () => [manualStep('pages')],
+  'release:interop': () => [manualStep('packages')],
   'ci:cluster': () => systemSteps(smokeFiles, { repetition: "on the image's Node.js" }),
   'release:cluster': () => {
     const options = { node: installedNode(oldestMajor), repetition: `on Node.js ${oldestMajor}` };
@@ -55,6 +56,8 @@ function soakSteps(): Step[] {
   ];
 }
 
+const manualSteps = (): Step[] => [manualStep('pages'), manualStep('packages')];
+
 const namedSelections = new Map<string, () => Step[]>([
   ['fast', () => fastSteps(['fast'])],
   // These two are together the tiers `fast` and `ci`. The first needs no installation, and loads each of its files once.
@@ -69,9 +72,9 @@ const namedSelections = new Map<string, () => Step[]>([
       ),
   ],
   ['check', checkSteps],
-  ['system', () => [...systemSteps(testFiles('').filter((file) => !isInProcess(file))), manualStep]],
+  ['system', () => [...systemSteps(testFiles('').filter((file) => !isInProcess(file))), ...manualSteps()]],
   ['soak', soakSteps],
-  ['manual', () => [manualStep]],
+  ['manual', manualSteps],
 ]);
 for (const tier of ['ci', 'release'] as const) {
   namedSelections.set(tier, () => tierSteps(tier, parts));

@@ -84,12 +84,12 @@ function nameOf([first, ...others]: readonly string[], { repetition }: StepOptio
 }
 
 /** It uses the current Node.js, because its unprivileged user may be unable to read the copy in the checkout. */
-export const manualStep: Step = {
-  name: 'manual',
-  command: [process.execPath, 'test/manual/run.mjs'],
+export const manualStep = (subject: 'pages' | 'packages'): Step => ({
+  name: `manual (${subject})`,
+  command: [process.execPath, 'test/manual/run.mjs', subject],
   suite: 'manual',
   expectedSeconds: 200,
-};
+});
 
 /** The cases that a file has in a later tier have their own duration. */
 export const durationKey = (file: string, tiers: Step['tiers']): string =>
