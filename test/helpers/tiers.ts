@@ -70,6 +70,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/compatible-image.',
     'engine/container-dns-callers.',
     'engine/deployment/agent-upgrade.',
+    'engine/deployment/commands.',
     'engine/deployment/exact-values.',
     'engine/deployment/installed-command.',
     'engine/deployment/package-image.',

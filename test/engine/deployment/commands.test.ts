@@ -67,11 +67,8 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     expect(await cluster.workstation.type(`docker images -q ${name}`)).toBe('');
   }
 
-  const buildTitle = 'Compose %s builds changed source on the host, and the container gets its exact command';
-  test.each(['2.38.2'])(buildTitle, expectBuildOnHost);
-  test.each(Object.keys(composeConfigDirs).filter((each) => each !== '2.38.2'))(
-    buildTitle,
-    { tags: 'release' },
+  test.each(Object.keys(composeConfigDirs))(
+    'Compose %s builds changed source on the host, and the container gets its exact command',
     expectBuildOnHost,
   );
 
@@ -120,7 +117,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     );
   });
 
-  test('a new version that loses a working connection is undone', { tags: 'release' }, async () => {
+  test('a new version that loses a working connection is undone', async () => {
     const web = { ...checked, 'x-hosts': server, environment: { URL: 'http://db:8000' } };
     const fileWith = (settings: object): string =>
       cluster.write({
@@ -135,62 +132,54 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     expect(await cluster.containersOf('lost')).toEqual(before);
   });
 
-  test(
-    'a network that clears the mark is a warning, and an error for a dependency or with --strict',
-    { tags: 'release' },
-    async () => {
-      const db = { 'x-hosts': client, image: 'acme/app', expose: [4000] };
-      // Nothing listens on the worker's port.
-      const worker = { image: 'acme/app', command: 'sleep 1d' };
-      const fileWith = (settings: object): string =>
-        cluster.write({
-          name: 'marks',
-          'x-portolan': { hosts: server },
-          services: { db, worker: { ...worker, ...settings } },
-        });
-      expect((await run(`deploy --strict --pull=never ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
-        `==> ${server}: private calls reach ${client}`,
-      ]);
+  test('a network that clears the mark is a warning, and an error for a dependency or with --strict', async () => {
+    const db = { 'x-hosts': client, image: 'acme/app', expose: [4000] };
+    // Nothing listens on the worker's port.
+    const worker = { image: 'acme/app', command: 'sleep 1d' };
+    const fileWith = (settings: object): string =>
+      cluster.write({
+        name: 'marks',
+        'x-portolan': { hosts: server },
+        services: { db, worker: { ...worker, ...settings } },
+      });
+    expect((await run(`deploy --strict --pull=never ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
+      `==> ${server}: private calls reach ${client}`,
+    ]);
 
-      // This rule blocks only the host's own programs.
-      const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
-      await cluster.hosts[0].sh(`iptables -I ${egress}`);
-      const output = await run(`deploy --strict --pull=never ${fileWith({})}`).catch(String);
-      await cluster.hosts[0].sh(`iptables -D ${egress}`);
-      expect(output).toMatch(/private calls reach[^]*Everything is up to date/);
+    // This rule blocks only the host's own programs.
+    const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
+    await cluster.hosts[0].sh(`iptables -I ${egress}`);
+    const output = await run(`deploy --strict --pull=never ${fileWith({})}`).catch(String);
+    await cluster.hosts[0].sh(`iptables -D ${egress}`);
+    expect(output).toMatch(/private calls reach[^]*Everything is up to date/);
 
-      const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
-      await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);
-      onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));
-      const finding = `${server} cannot connect to the private ports of ${client}`;
-      expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
-      await expect(run(`deploy --strict --pull=never ${fileWith({})}`)).rejects.toThrow(finding);
-      await expect(run(`deploy ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
-    },
-  );
+    const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
+    await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);
+    onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));
+    const finding = `${server} cannot connect to the private ports of ${client}`;
+    expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
+    await expect(run(`deploy --strict --pull=never ${fileWith({})}`)).rejects.toThrow(finding);
+    await expect(run(`deploy ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
+  });
 
-  test(
-    'a service on macvlan resolves outside names, and calls other hosts with the advised line',
-    { tags: 'release' },
-    async () => {
-      const [host] = cluster.hosts;
-      await host.sh(
-        'docker network create -d macvlan --subnet 10.0.0.0/24 --gateway 10.0.0.1 --ip-range 10.0.0.128/28 -o parent=eth0 lan',
+  test('a service on macvlan resolves outside names, and calls other hosts with the advised line', async () => {
+    const [host] = cluster.hosts;
+    await host.sh(
+      'docker network create -d macvlan --subnet 10.0.0.0/24 --gateway 10.0.0.1 --ip-range 10.0.0.128/28 -o parent=eth0 lan',
+    );
+    const deploy = (options: object, settings: object = {}): Promise<string> => {
+      const hub = { image: 'acme/app', networks: { default: options, lan: {} }, ...settings };
+      const services = { hub, db: { 'x-hosts': client, image: 'acme/app' } };
+      return run(
+        `deploy ${cluster.write({ name: 'smart', 'x-portolan': { hosts: server }, services, networks: { lan: { external: true } } })}`,
       );
-      const deploy = (options: object, settings: object = {}): Promise<string> => {
-        const hub = { image: 'acme/app', networks: { default: options, lan: {} }, ...settings };
-        const services = { hub, db: { 'x-hosts': client, image: 'acme/app' } };
-        return run(
-          `deploy ${cluster.write({ name: 'smart', 'x-portolan': { hosts: server }, services, networks: { lan: { external: true } } })}`,
-        );
-      };
-      expect(await deploy({})).toContain('default: { gw_priority: 1 }');
-      expect(await host.docker('exec', 'smart-hub-1', 'nslookup', '-type=a', 'www.example.org')).toContain(
-        exampleAddress,
-      );
-      expect(await deploy({ gw_priority: 1 }, { depends_on: ['db'] })).toContain('hub connects to db:8000');
-    },
-  );
+    };
+    expect(await deploy({})).toContain('default: { gw_priority: 1 }');
+    expect(await host.docker('exec', 'smart-hub-1', 'nslookup', '-type=a', 'www.example.org')).toContain(
+      exampleAddress,
+    );
+    expect(await deploy({ gw_priority: 1 }, { depends_on: ['db'] })).toContain('hub connects to db:8000');
+  });
 
   test('run reaches the deployed store with the new files, and a stray copy of that store is explained', async () => {
     const app = { image: 'acme/app', pull_policy: 'never', labels: { SERVICE_CHECK_TCP: 'true' } };
@@ -220,45 +209,41 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     expect(await cluster.containersOf('daily')).toEqual(before);
   });
 
-  test.skipIf(traefik === undefined)(
-    'the printed labels restore the route of Traefik',
-    { tags: 'release' },
-    async () => {
-      const proxy = {
-        image: 'acme/app',
-        command: '/traefik --providers.docker.exposedByDefault=false --global.checkNewVersion=false',
-        ports: ['8088:80'],
-        volumes: [
-          `${traefik!.path}:/traefik:ro`,
-          '/lib:/lib:ro',
-          '/lib64:/lib64:ro',
-          '/run/docker.sock:/var/run/docker.sock',
-        ],
-      };
-      const labels = {
-        'traefik.enable': 'true',
-        'traefik.http.routers.site.rule': 'Host(`shop.test`)',
-        'traefik.http.routers.site.middlewares': 'path',
-        'traefik.http.middlewares.path.replacepathregex.regex': '^/a/(.*)$$',
-        'traefik.http.middlewares.path.replacepathregex.replacement': '/etc/$$1',
-        'traefik.http.services.site.loadbalancer.server.port': '8000',
-      };
-      const deploy = (ofWeb: object, ofProxy: object): Promise<string> => {
-        const web = { image: 'acme/app', hostname: 'backend', 'x-hosts': client, labels: ofWeb };
-        const services = { web, proxy: { ...proxy, labels: ofProxy } };
-        return run(
-          `deploy --strict --pull=never ${cluster.write({ name: 'routed', 'x-portolan': { hosts: server }, services })}`,
-        );
-      };
-      const refusal = await deploy(labels, {}).catch(String);
-      expect(refusal).toContain('no container was changed');
-      await deploy({}, parse(refusal.match(/^ {2}traefik\..*/gm)!.join('\n')));
-      const request = `curl -fsS --noproxy '*' -m 5 -H 'Host: shop.test' http://${server}:8088/a/hostname`;
-      expect(await pollCommand('the route', () => cluster.hosts[1].sh(request).catch(() => false as const))).toBe(
-        'backend',
+  test.skipIf(traefik === undefined)('the printed labels restore the route of Traefik', async () => {
+    const proxy = {
+      image: 'acme/app',
+      command: '/traefik --providers.docker.exposedByDefault=false --global.checkNewVersion=false',
+      ports: ['8088:80'],
+      volumes: [
+        `${traefik!.path}:/traefik:ro`,
+        '/lib:/lib:ro',
+        '/lib64:/lib64:ro',
+        '/run/docker.sock:/var/run/docker.sock',
+      ],
+    };
+    const labels = {
+      'traefik.enable': 'true',
+      'traefik.http.routers.site.rule': 'Host(`shop.test`)',
+      'traefik.http.routers.site.middlewares': 'path',
+      'traefik.http.middlewares.path.replacepathregex.regex': '^/a/(.*)$$',
+      'traefik.http.middlewares.path.replacepathregex.replacement': '/etc/$$1',
+      'traefik.http.services.site.loadbalancer.server.port': '8000',
+    };
+    const deploy = (ofWeb: object, ofProxy: object): Promise<string> => {
+      const web = { image: 'acme/app', hostname: 'backend', 'x-hosts': client, labels: ofWeb };
+      const services = { web, proxy: { ...proxy, labels: ofProxy } };
+      return run(
+        `deploy --strict --pull=never ${cluster.write({ name: 'routed', 'x-portolan': { hosts: server }, services })}`,
       );
-    },
-  );
+    };
+    const refusal = await deploy(labels, {}).catch(String);
+    expect(refusal).toContain('no container was changed');
+    await deploy({}, parse(refusal.match(/^ {2}traefik\..*/gm)!.join('\n')));
+    const request = `curl -fsS --noproxy '*' -m 5 -H 'Host: shop.test' http://${server}:8088/a/hostname`;
+    expect(await pollCommand('the route', () => cluster.hosts[1].sh(request).catch(() => false as const))).toBe(
+      'backend',
+    );
+  });
 
   test("doctor accepts a pasted message, and a password does not appear in Docker's events", async () => {
     const db = ['-l', 'SERVICE_NAME=db', '-l', 'SERVICE_CLUSTER_PORTS=8000', 'acme/app'];
