@@ -11,8 +11,10 @@ import { Comparison, type Fixture } from './same-releases/comparison.ts';
 import { HookLog } from './same-releases/hook-log.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
-/** The limit for one series, in ms. It only detects a hang. */
+/** The limit for the setup and for the short series, in ms. It only detects a hang. */
 const timeout = 1_800_000;
+/** The limit for the long series, in ms. It allows the same time for each change. */
+const longTimeout = (timeout / commonChanges.length) * allChanges.length;
 
 let cluster: TwoHosts;
 let fixture: Fixture;
@@ -57,6 +59,7 @@ describe.skipIf(skipReason !== undefined)('a deployed application', { timeout },
 
   test.each(seedsOf({ quick: 1, soak: 5 }))(
     'runs the same as on one host after every kind of change (seed %i)',
+    { timeout: longTimeout },
     (seed) => expectSameReleases('long', seed, allChanges, pullPolicies),
   );
 });
