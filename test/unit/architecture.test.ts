@@ -26,6 +26,7 @@ const layers: Readonly<Record<string, number>> = {
   'host/virtual-addresses': 4,
   'host/cluster-ports': 4,
   'host/host-model': 4,
+  'host/resolver': 4,
   'cluster/server': 3,
   'cluster/router': 3,
   'cluster/gossip': 2,

@@ -22,7 +22,7 @@ import { createHostPlatform, type HostPlatform } from '../../platform/host-platf
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
 import { isBindable, sourceAddressTo } from '../../platform/net/kernel-routes.ts';
-import { resolveHost } from '../../platform/net/tcp-network.ts';
+import { resolveHost } from '../../host/resolver/index.ts';
 import { NodeProcessMemory } from '../../platform/runtime/node-process-memory.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';

@@ -1,5 +1,4 @@
 /** Implements {@link StreamNetwork} over TCP, with half-close and backpressure in both directions. */
-import { lookup } from 'node:dns/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type {
   SocketAddress,
@@ -196,9 +195,4 @@ function endsOf(socket: Socket): Pick<Stream, 'local' | 'remote'> {
     local: { address: unmappedAddress(socket.localAddress ?? ''), port: socket.localPort ?? 0 },
     remote: { address: unmappedAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 },
   };
-}
-
-/** Returns all addresses of a host, in the system resolver's order. @throws Error when there is none. */
-export async function resolveHost(host: string): Promise<readonly string[]> {
-  return (await lookup(host, { all: true, verbatim: true })).map(({ address }) => address);
 }

@@ -1,0 +1,1 @@
+export { hostLookup, resolveHost } from './host-lookup.ts';
