@@ -1,7 +1,7 @@
 /** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
 import { createDnsServer } from '../../dns/index.ts';
 import { type AgentApi, createHttpServer } from '../../http/index.ts';
-import { systemTrust } from '../../platform/net/system-roots.ts';
+import { targetTrust } from '../../platform/net/system-roots.ts';
 import { openFilesMax } from '../../platform/runtime/open-file-limit.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { dnsOptions, httpListeners, httpOptions } from '../component-options.ts';
@@ -57,7 +57,7 @@ export function assembleApis(
       return watchEndpoint(httpListeners(config), files, files.cert === '' ? cluster.signed : undefined);
     },
     shell,
-    systemTrust: () => systemTrust(context.env),
+    systemTrust: () => targetTrust(context.env),
   });
   return { http, dns, watches, virtualAddresses, containerDns };
 }

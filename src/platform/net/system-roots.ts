@@ -1,10 +1,7 @@
-/**
- * Loads the system's trusted CAs, including private ones, because Node.js uses only its built-in list by default. The
- * same paths are searched as in Go, so the agent accepts the same certificates as Consul.
- */
-import { readdirSync, readFileSync } from 'node:fs';
+/** Loads the system's trusted CAs, including private ones, because Node.js uses only its built-in list by default. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SecureContext } from 'node:tls';
+import type { SecureContext, SecureContextOptions } from 'node:tls';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -17,52 +14,92 @@ const bundles: readonly string[] = [
   '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
   '/etc/ssl/cert.pem',
 ];
+/** The directories that Go reads on Linux unless `SSL_CERT_DIR` is set. */
+const defaultDirectories = '/etc/ssl/certs:/etc/pki/tls/certs';
 
 /**
  * Returns the trusted CA certificates in PEM format. Returns undefined if the system has no CA bundle, in which case
  * Node.js uses its built-in list.
  */
 export function systemRoots(env: Environment): readonly string[] | undefined {
+  const bundle = readBundle(env);
+  if (bundle.length === 0) return undefined;
+  return [...nodeRoots(env), ...readDirectories(env['SSL_CERT_DIR'] ?? ''), ...bundle];
+}
+
+/**
+ * Returns the certificates that checks and watch handlers trust. Unlike {@link systemRoots}, which also verifies agents
+ * and login providers, they include the separate files in the system's directories.
+ */
+export function targetRoots(env: Environment): readonly string[] | undefined {
+  const own = new Set([...readDirectories(env['SSL_CERT_DIR'] || defaultDirectories), ...readBundle(env)]);
+  if (own.size === 0) return undefined;
+  // Most files repeat a certificate of the bundle, and parsing them twice would be slow.
+  const certificates = [...own].flatMap((content) => content.split(/^(?=-----BEGIN )/m));
+  return [...nodeRoots(env), ...new Set(certificates)];
+}
+
+function readBundle(env: Environment): readonly string[] {
   const given = env['SSL_CERT_FILE'];
-  const [own] = (given ? [given] : bundles).flatMap(read);
-  if (own === undefined) return undefined;
+  return (given ? [given] : bundles).flatMap(read).slice(0, 1);
+}
+
+function nodeRoots(env: Environment): readonly string[] {
   // The module is loaded on demand, because most commands need no TLS.
   const tls = process.getBuiltinModule('node:tls');
   // The defaults include the CAs that options such as `--use-system-ca` add. Node.js 20 cannot list them.
   const defaults = (tls as { getCACertificates?(type: 'default'): string[] }).getCACertificates?.('default') ?? [];
   const extra = read(env['NODE_EXTRA_CA_CERTS'] ?? '');
-  return [...new Set([...tls.rootCertificates, ...defaults]), ...extra, ...readDirectories(env), own];
+  return [...new Set([...tls.rootCertificates, ...defaults]), ...extra];
 }
 
 /** Go trusts the certificates in `SSL_CERT_DIR`, and so does Node.js with `--use-openssl-ca`, which cannot list them. */
-function readDirectories(env: Environment): readonly string[] {
-  const directories = (env['SSL_CERT_DIR'] ?? '').split(':').filter(Boolean);
-  const contents = directories.flatMap((directory) => list(directory).flatMap((name) => read(join(directory, name))));
+function readDirectories(paths: string): readonly string[] {
+  const contents = paths.split(':').filter(Boolean).flatMap(list).filter(isRegularFile).flatMap(read);
   return [...new Set(contents)].filter((content) => content.includes('-----BEGIN CERTIFICATE-----'));
 }
 
 function list(directory: string): readonly string[] {
   try {
-    return readdirSync(directory);
+    return readdirSync(directory).map((name) => join(directory, name));
   } catch {
     return [];
   }
 }
 
-let latest: { readonly pem: string; readonly secureContext: SecureContext } | undefined;
+/** Reading a FIFO or a device could block forever. */
+function isRegularFile(path: string): boolean {
+  try {
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the connection options that trust {@link systemRoots}. */
+export const systemTrust = cachedTrust(systemRoots, {});
+/** Returns the connection options that trust {@link targetRoots}, including those that are not self-signed. */
+export const targetTrust = cachedTrust(targetRoots, { allowPartialTrustChain: true });
 
 /**
- * Returns the connection options that trust {@link systemRoots}. The files are read each time, so a new CA needs no
- * restart. They are parsed only when they have changed, because that blocks the event loop for tens of milliseconds.
+ * The files are read at each call, so a new CA needs no restart. They are parsed only when they have changed, because
+ * that blocks the event loop for tens of milliseconds.
  */
-export function systemTrust(env: Environment): { readonly secureContext?: SecureContext } {
-  const roots = systemRoots(env);
-  if (roots === undefined) return {};
-  const pem = roots.join('\n');
-  if (latest?.pem !== pem) {
-    latest = { pem, secureContext: process.getBuiltinModule('node:tls').createSecureContext({ ca: [...roots] }) };
-  }
-  return { secureContext: latest.secureContext };
+function cachedTrust(
+  readRoots: typeof systemRoots,
+  options: SecureContextOptions,
+): (env: Environment) => { readonly secureContext?: SecureContext } {
+  let latest: { readonly pem: string; readonly secureContext: SecureContext } | undefined;
+  return (env) => {
+    const roots = readRoots(env);
+    if (roots === undefined) return {};
+    const pem = roots.join('\n');
+    if (latest?.pem !== pem) {
+      const tls = process.getBuiltinModule('node:tls');
+      latest = { pem, secureContext: tls.createSecureContext({ ...options, ca: [...roots] }) };
+    }
+    return { secureContext: latest.secureContext };
+  };
 }
 
 function read(path: string): readonly string[] {

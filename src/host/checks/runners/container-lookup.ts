@@ -2,9 +2,10 @@
  * Resolves the host name of a container's check. The registrator has already examined a literal address, but a label
  * can also name a host whose DNS records the container's author controls.
  */
-import { lookup } from 'node:dns';
+import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { isLoopbackName, restrictedRangeOf } from '../../address/index.ts';
+import { hostLookup } from '../../resolver/index.ts';
 
 /**
  * Debian maps the host's own name to this address. It is allowed, because it does not reach the ports that listen on
@@ -21,8 +22,9 @@ export function containerLookup(allowsLoopback: boolean): LookupFunction {
       const range = restrictedRangeOf(address);
       return range === undefined || address === debianHostAddress || (range === 'loopback' && isLoopbackAllowed);
     };
-    lookup(name, { ...options, all: true }, (error, addresses) => {
+    hostLookup(name, { ...options, all: true }, (error, found) => {
       if (error !== null) return callback(error, []);
+      const addresses = found as LookupAddress[];
       const allowed = addresses.filter(({ address }) => isAllowed(address));
       const [first] = allowed;
       if (first === undefined) {

@@ -7,8 +7,10 @@ import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { hostPort, messageOf, splitHostPort, startTimeout, withTimeout } from '../../../base/lib/index.ts';
+import { messageOf, splitHostPort, startTimeout, withTimeout } from '../../../base/lib/index.ts';
+import { hostLookup } from '../../resolver/index.ts';
 import type { CheckRunner } from '../runner.ts';
+import { resolvedTarget } from './grpc-resolver.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 /** Status codes by number, as Go prints them. */
@@ -43,6 +45,8 @@ const placeholderServerName = 'localhost';
  * add fields.
  */
 const responseBytesMax = 64 * 1024;
+/** The port of a target that names none, as in the gRPC library. */
+const portDefault = 443;
 
 export function grpcRunner(options: {
   /** The target, as `host:port[/service]`. */
@@ -54,7 +58,7 @@ export function grpcRunner(options: {
   readonly userAgent: string;
   readonly tls: CheckTls;
   readonly clock: Clock;
-  /** Replaces the library's resolver. */
+  /** Replaces the host's resolver. */
   readonly lookup?: LookupFunction | undefined;
 }): CheckRunner {
   const { target, timeoutMs } = options;
@@ -62,6 +66,7 @@ export function grpcRunner(options: {
   // An empty host means localhost, as in Go.
   const address = (slash < 0 ? target : target.slice(0, slash)).replace(/^:(?=\d+$)/, 'localhost:');
   const service = slash < 0 ? '' : target.slice(slash + 1);
+  const endpoint = splitHostPort(address) ?? splitHostPort(`${address}:${portDefault}`);
   return {
     async run(report, signal) {
       // The library is a CommonJS module, so in a bundle chunk its exports exist only under `default`.
@@ -69,12 +74,21 @@ export function grpcRunner(options: {
       signal.throwIfAborted();
       let resolved: string | undefined;
       try {
-        resolved = await resolveTarget(address, options, signal);
+        // The library interprets other forms itself, such as `unix:NAME`, but it would bypass a restricted resolver.
+        if (endpoint !== undefined) {
+          resolved = resolvedTarget(
+            grpc.experimental,
+            await addressesOf(endpoint.host, options, signal),
+            endpoint.port,
+          );
+        } else if (options.lookup !== undefined) {
+          throw new Error(`address ${address}: expected host:port`);
+        }
       } catch (error) {
         signal.throwIfAborted();
         return report({ status: 'critical', output: `rpc error: code = Unavailable desc = ${messageOf(error)}` });
       }
-      const expectedName = options.serverName || (splitHostPort(address)?.host ?? address);
+      const expectedName = options.serverName || (endpoint?.host ?? address);
       const isAddress = isIP(expectedName) !== 0;
       const credentials = options.useTls
         ? grpc.credentials.createFromSecureContext(secureContextOf(options.tls, options.skipVerify), {
@@ -141,26 +155,18 @@ export function grpcRunner(options: {
   };
 }
 
-/**
- * Resolves a host name with `lookup`, because the library accepts no such function. A target of the library has one IP
- * family, so IPv4 is preferred.
- * @returns a target that lists the addresses, or undefined if the library can use `address` itself.
- */
-async function resolveTarget(
-  address: string,
-  { lookup, clock, timeoutMs }: Parameters<typeof grpcRunner>[0],
+async function addressesOf(
+  host: string,
+  { lookup = hostLookup, clock, timeoutMs }: Parameters<typeof grpcRunner>[0],
   signal: AbortSignal,
-): Promise<string | undefined> {
-  const { host = '', port = 0 } = splitHostPort(address) ?? {};
-  if (lookup === undefined || isIP(host) !== 0) return undefined;
+): Promise<readonly string[]> {
+  if (isIP(host) !== 0) return [host];
   const resolve = (): Promise<LookupAddress[]> =>
     new Promise((done, fail) =>
       lookup(host, { all: true }, (error, all) => (error === null ? done(all as LookupAddress[]) : fail(error))),
     );
   const found = await withTimeout(clock, timeoutMs, () => new Error(`lookup ${host}: i/o timeout`), signal, resolve);
-  const family = found.some((each) => each.family === 4) ? 4 : 6;
-  const targets = found.filter((each) => each.family === family).map((each) => hostPort(each.address, port));
-  return `ipv${family}:${targets.join(',')}`;
+  return found.map(({ address }) => address);
 }
 
 /**

@@ -1,10 +1,12 @@
 /** HTTP/2 ping checks pass if the server accepts the connection and acknowledges a PING frame. */
+import type { ClientHttp2Session } from 'node:http2';
+import type { Socket } from 'node:net';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import { splitHostPort } from '../../../base/lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
-import { openHttp2Session } from './target-socket.ts';
+import { connectToTarget } from './target-socket.ts';
 import type { CheckTls } from './tls-options.ts';
 
 export function h2pingRunner(options: {
@@ -16,7 +18,7 @@ export function h2pingRunner(options: {
   readonly tls: CheckTls;
   readonly clock: Clock;
 }): CheckRunner {
-  const { target, useTls } = options;
+  const { target, useTls, clock } = options;
   return {
     endsByTimeout: true,
     async run(report, signal) {
@@ -31,16 +33,34 @@ export function h2pingRunner(options: {
       });
       await runProbe({ ...options, onTimeout, report, signal }, (end) => {
         const fail = (error: unknown): void => end({ status: 'critical', output: dialErrorText(error, target) });
-        const { session, close } = openHttp2Session(address, useTls ? options : undefined, fail);
-        session.once('connect', () => {
-          if (session.destroyed) return;
-          session.ping((error) => {
+        let session: ClientHttp2Session | undefined;
+        const ping = (connected: ClientHttp2Session): void => {
+          if (connected.destroyed) return;
+          connected.ping((error) => {
             if (error === null) end({ status: 'passing', output: 'HTTP2 ping was successful' });
             else fail(error);
           });
-        });
-        return close;
+        };
+        const onConnect = (socket: Socket): void => {
+          session = openSession(socket.on('error', fail));
+          session.once('connect', ping).on('error', fail);
+          session.on('close', () => fail(new Error('EOF')));
+        };
+        const secure = useTls ? options : undefined;
+        const close = connectToTarget({ ...address, clock, secure, protocol: 'h2' }, onConnect, fail);
+        return () => {
+          session?.destroy();
+          // The session only half-closes its socket, which leaves it open during a pending handshake.
+          close();
+        };
       });
     },
   };
+}
+
+function openSession(socket: Socket): ClientHttp2Session {
+  // The HTTP/2 module is loaded lazily, because most agents have no HTTP/2 check.
+  const http2 = process.getBuiltinModule('node:http2');
+  // The origin is a placeholder, because the session sends no request.
+  return http2.connect('http://localhost', { settings: { enablePush: false }, createConnection: () => socket });
 }

@@ -4,16 +4,10 @@
  * filter by them. The check of a container follows redirects only within its own host and port, because the container
  * chooses the redirect and the output is published.
  */
-import {
-  request as httpRequest,
-  type ClientRequest,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type RequestOptions,
-} from 'node:http';
-import { request as httpsRequest } from 'node:https';
-import { connect, type LookupFunction } from 'node:net';
-import type { Duplex, Readable } from 'node:stream';
+import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions } from 'node:http';
+import type { LookupFunction, Socket } from 'node:net';
+import { unescape } from 'node:querystring';
+import type { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import { TailBuffer, hostPort, redactUrlAndQuery } from '../../../base/lib/index.ts';
@@ -21,8 +15,10 @@ import { tailText } from '../output-limit.ts';
 import type { CheckStatus } from '../../../base/model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
+import { decodeLocation, isSameTarget, portOf, requireHttpScheme, withStandardHost } from './http-url.ts';
 import { runProbe } from './network-probe.ts';
-import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options.ts';
+import { connectToTarget } from './target-socket.ts';
+import type { CheckTls } from './tls-options.ts';
 
 export const userAgentDefault = 'Consul Health Check';
 const redirectsMax = 10;
@@ -33,6 +29,8 @@ const targetLengthMax = 300;
  * Reading stops after this many bytes of the decompressed body, so that an endless response does not occupy the CPU.
  */
 const bodyBytesMax = 8 * 1024 * 1024;
+/** The size limit of a response's headers, in bytes. It is below Go's 10 MiB, because many checks run at once. */
+const headerBytesMax = 1024 * 1024;
 
 export interface HttpCheckOptions {
   readonly url: string;
@@ -55,14 +53,14 @@ export interface HttpCheckOptions {
 }
 
 /**
- * The state of one check run, including its current request. The request is cancelled with `destroy` instead of an
- * AbortSignal. A signal would be slow, because it would create two errors with stack traces after every successful
- * check.
+ * The state of one check run. Its request is cancelled with `close` instead of an AbortSignal. A signal would be slow,
+ * because it would create two errors with stack traces after every successful check.
  */
 interface Run {
-  request?: ClientRequest;
-  /** The `host:port` of that request. */
-  address?: string;
+  /** Destroys the current connection. */
+  close?: () => void;
+  /** The `host:port` to which the run is still connecting. */
+  dialing?: string | undefined;
   isEnded: boolean;
   /** The target of the last redirect that was followed, without its credentials, parameters and query. */
   redirectedTo?: string;
@@ -87,7 +85,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
       const result = (): CheckResult => {
         if (response === undefined) {
           // This tells a blocked connection from a slow program.
-          const dial = run.request?.socket?.connecting === true ? `: dial tcp ${run.address}: i/o timeout` : '';
+          const dial = run.dialing === undefined ? '' : `: dial tcp ${run.dialing}: i/o timeout`;
           return failure(`context deadline exceeded (Client.Timeout exceeded while awaiting headers)${dial}`, run);
         }
         const { statusCode = 0, statusMessage = '' } = response;
@@ -96,7 +94,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
           return { status: 'passing', output: `${summary} (the redirect to ${run.stoppedAt} was not followed)` };
         }
         const body = tailText(tail.bytes(), tail.bytesTotal);
-        const status = statusOf(statusCode);
+        const status = statusCode === 101 && requestsUpgrade(options) ? 'passing' : statusOf(statusCode);
         return { status, output: `${summary}${status === 'passing' ? '' : redirectNote(run)} Output: ${body}` };
       };
       return runProbe({ clock, timeoutMs, onTimeout: result, report, signal }, (end) => {
@@ -110,7 +108,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
         );
         return () => {
           run.isEnded = true;
-          run.request?.destroy();
+          run.close?.();
         };
       });
     },
@@ -126,7 +124,10 @@ function statusOf(code: number): CheckStatus {
 }
 
 async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promise<IncomingMessage> {
-  let url = parseUrl(options.url);
+  // The registrator has examined the target of a container's check as a standard URL, so no other form applies to it.
+  const parse = (text: string, base?: URL): URL =>
+    new URL(options.staysOnTarget === true ? text : withStandardHost(text), base);
+  let url = requireHttpScheme(parse(options.url));
   let current = options;
   const first = url;
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
@@ -135,77 +136,66 @@ async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promis
     const location = redirectCodes.includes(code) ? response.headers.location : undefined;
     if (location === undefined || options.disableRedirects === true || run.isEnded) return response;
     response.destroy();
-    const next = new URL(location, url);
+    run.close?.();
+    const next = parse(decodeLocation(location), url);
     if (options.staysOnTarget === true && !isSameTarget(next, first)) {
       run.stoppedAt = `${next.protocol}//${next.host}`.slice(0, targetLengthMax);
       return response;
     }
     run.redirectedTo = `${next.protocol}//${next.host}${next.pathname.split(';')[0]}`.slice(0, targetLengthMax);
-    url = parseUrl(next.href);
+    url = requireHttpScheme(next);
     if (code < 307) current = { ...options, method: current.method === 'HEAD' ? 'HEAD' : 'GET', body: '' };
   }
   throw new Error(`stopped after ${redirectsMax} redirects`);
 }
 
-const portOf = (url: URL): number => Number(url.port || (url.protocol === 'https:' ? 443 : 80));
-
-function isSameTarget(a: URL, b: URL): boolean {
-  return a.hostname === b.hostname && portOf(a) === portOf(b);
-}
-
-function parseUrl(text: string): URL {
-  const url = new URL(text);
-  if (url.protocol === 'http:' || url.protocol === 'https:') return url;
-  throw new Error(`unsupported protocol scheme ${JSON.stringify(url.protocol.slice(0, -1))}`);
-}
-
 function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run): Promise<IncomingMessage> {
+  const { method, clock, lookup } = options;
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  const secure = url.protocol === 'https:';
   const port = portOf(url);
+  const address = hostPort(host, port);
   return new Promise((resolve, reject) => {
-    const { method, lookup } = options;
-    // Unused options are omitted, because Node.js copies all of them several times for each request.
-    const target: RequestOptions = {
-      host,
-      port,
-      path: `${url.pathname}${url.search}`,
-      method,
-      headers: headersOf(options, url, sameHost),
+    const fail = (error: Error): void => reject(new Error(dialErrorText(error, address), { cause: error }));
+    const sendRequest = (socket: Socket): void => {
+      run.dialing = undefined;
+      // Unused options are omitted, because Node.js copies all of them several times for each request.
+      const target: RequestOptions = {
+        path: `${url.pathname}${url.search}`,
+        method,
+        headers: headersOf(options, url, sameHost),
+        createConnection: () => socket,
+        // Go accepts bare line feeds and folded headers. A connection has one request, so none can be smuggled.
+        insecureHTTPParser: true,
+        maxHeaderSize: headerBytesMax,
+      };
+      if (url.username !== '' || url.password !== '')
+        target.auth = `${unescape(url.username)}:${unescape(url.password)}`;
+      const request = httpRequest(target);
+      let hasResponse = false;
+      request.on('response', (response) => {
+        hasResponse = true;
+        resolve(response);
+      });
+      request.on('close', () => {
+        if (!hasResponse) reject(new Error('EOF'));
+      });
+      // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
+      const onTakeOver = (response: IncomingMessage): void => resolve(response.destroy());
+      request.on('upgrade', onTakeOver).on('connect', onTakeOver).on('error', fail);
+      request.end(options.body);
     };
-    if (url.username !== '') target.auth = `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`;
-    // Plain HTTP uses a directly opened socket. Setting up a connection pool for one request wastes CPU time.
-    if (!secure) target.createConnection = () => connect({ host, port, lookup, noDelay: true });
-    const request = secure ? requestOverTls(target, host, options) : httpRequest(target);
-    run.request = request;
-    run.address = hostPort(host, port);
-    let hasResponse = false;
-    request.on('response', (response) => {
-      hasResponse = true;
-      resolve(response);
-    });
-    request.on('close', () => {
-      if (!hasResponse) reject(new Error('EOF'));
-    });
-    // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
-    const onTakeOver = (response: IncomingMessage, socket: Duplex): void => {
-      socket.destroy();
-      resolve(response.destroy());
-    };
-    request.on('upgrade', onTakeOver).on('connect', onTakeOver);
-    request.on('error', (error) => reject(new Error(dialErrorText(error, hostPort(host, port)), { cause: error })));
-    request.end(options.body);
+    // The TLS server name (SNI) is the host of the URL, even if the check sets a different Host header.
+    const secure = url.protocol === 'https:' ? options : undefined;
+    run.dialing = address;
+    run.close = connectToTarget({ host, port, clock, lookup, secure }, sendRequest, fail);
   });
 }
 
-function requestOverTls(target: RequestOptions, host: string, options: HttpCheckOptions): ClientRequest {
-  const tls = {
-    secureContext: secureContextOf(options.tls, options.skipVerify),
-    rejectUnauthorized: !options.skipVerify,
-    // The TLS server name (SNI) is the host of the URL, even if the check sets a different Host header.
-    ...serverNameOptions(options.serverName ?? host),
-  };
-  return httpsRequest({ ...target, ...tls, lookup: options.lookup, agent: false });
+/** Returns whether the check's headers ask for another protocol, such as WebSocket. */
+function requestsUpgrade({ header }: HttpCheckOptions): boolean {
+  return Object.entries(header).some(
+    ([name, values]) => name.toLowerCase() === 'connection' && values.some((value) => /\bupgrade\b/i.test(value)),
+  );
 }
 
 /** The headers that a configured header replaces, by their names in lower case. */
@@ -229,7 +219,7 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
     headers[name] = value;
   }
   if (options.body !== '') headers['Content-Length'] = String(Buffer.byteLength(options.body));
-  headers['Connection'] = 'close';
+  if (!requestsUpgrade(options)) headers['Connection'] = 'close';
   return headers;
 }
 

@@ -1,17 +1,8 @@
-/** Opens the connection of a TCP, HTTP/2 or gRPC check. The check owns the socket, so it can always destroy it. */
-import type { ClientHttp2Session } from 'node:http2';
-import { connect, type LookupFunction, type Socket } from 'node:net';
+/** Opens the connection of an HTTP, TCP or HTTP/2 check. The check owns the socket, so it can always destroy it. */
+import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { hostPort } from '../../../base/lib/index.ts';
+import { dial, type DialOptions } from './dial.ts';
 import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options.ts';
-
-export interface TargetAddress {
-  /** An empty host means localhost, as in Go. */
-  readonly host: string;
-  readonly port: number;
-  /** Replaces the system's resolver. */
-  readonly lookup?: LookupFunction | undefined;
-}
 
 export interface TargetTls {
   readonly tls: CheckTls;
@@ -19,48 +10,44 @@ export interface TargetTls {
   readonly serverName: string | undefined;
 }
 
-export function connectToTarget(address: TargetAddress, secure: TargetTls | undefined, protocol?: string): Socket {
-  const target = {
-    host: address.host || 'localhost',
-    port: address.port,
-    lookup: address.lookup,
-    autoSelectFamily: true,
-  };
-  if (secure === undefined) return connect(target);
-  return connectTls({
-    ...target,
-    secureContext: secureContextOf(secure.tls, secure.skipVerify),
-    rejectUnauthorized: !secure.skipVerify,
-    ...serverNameOptions(secure.serverName ?? target.host),
-    ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
-  });
+export interface TargetOptions extends DialOptions {
+  readonly secure: TargetTls | undefined;
+  /** The application protocol to negotiate over TLS (ALPN). */
+  readonly protocol?: string;
 }
 
 /**
- * @param onError is called when the connection fails or closes, possibly more than once.
- * @returns the session and a function that destroys it together with its socket.
+ * @param onConnect is called when TCP has connected. With TLS, the socket's handshake is still pending.
+ * @param onError is called if no connection can be opened, or if `onConnect` throws.
+ * @returns a function that destroys the connection.
  */
-export function openHttp2Session(
-  address: TargetAddress,
-  secure: TargetTls | undefined,
+export function connectToTarget(
+  options: TargetOptions,
+  onConnect: (socket: Socket) => void,
   onError: (error: Error) => void,
-): { readonly session: ClientHttp2Session; readonly close: () => void } {
-  // The HTTP/2 module is loaded lazily, because most agents have no HTTP/2 check.
-  const http2 = process.getBuiltinModule('node:http2');
-  const origin = `${secure === undefined ? 'http' : 'https'}://${hostPort(address.host || 'localhost', address.port)}`;
-  let socket: Socket | undefined;
-  const session = http2.connect(origin, {
-    settings: { enablePush: false },
-    createConnection: () => (socket = connectToTarget(address, secure, 'h2').on('error', onError)),
-  });
-  session.on('error', onError).on('close', () => onError(new Error('EOF')));
-  return {
-    session,
-    close() {
-      session.destroy();
-      // The socket is destroyed too, because the session only half-closes it, which leaves it open during a pending
-      // handshake.
-      socket?.destroy();
-    },
+): () => void {
+  const { port, clock, lookup, secure, protocol } = options;
+  // An empty host means localhost, as in Go.
+  const host = options.host || 'localhost';
+  const { connected, close } = dial({ host, port, clock, lookup });
+  let tlsSocket: Socket | undefined;
+  const start = (socket: Socket): void => {
+    if (socket.destroyed) return;
+    if (secure === undefined) return onConnect(socket);
+    tlsSocket = connectTls({
+      socket,
+      host,
+      secureContext: secureContextOf(secure.tls, secure.skipVerify),
+      rejectUnauthorized: !secure.skipVerify,
+      ...serverNameOptions(secure.serverName ?? host),
+      ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
+    });
+    // An error can arrive after the check has ended.
+    onConnect(tlsSocket.on('error', () => undefined));
+  };
+  connected.then(start).catch(onError);
+  return () => {
+    tlsSocket?.destroy();
+    close();
   };
 }

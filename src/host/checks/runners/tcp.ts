@@ -1,5 +1,5 @@
 /** TCP checks connect, optionally with TLS, and close the connection at once. */
-import type { LookupFunction } from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import type { Clock, Timer } from '../../../base/interfaces/index.ts';
 import { splitHostPort, startTimeout } from '../../../base/lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
@@ -26,7 +26,7 @@ export function tcpRunner(options: {
   /** Whether the check fails if the target closes the connection immediately without sending data. */
   readonly failOnClose?: boolean;
 }): CheckRunner {
-  const { target, secure } = options;
+  const { target, secure, clock, lookup } = options;
   return {
     endsByTimeout: true,
     run(report, signal) {
@@ -37,25 +37,25 @@ export function tcpRunner(options: {
       }
       const onTimeout = (): CheckResult => ({ status: 'critical', output: `dial tcp ${target}: i/o timeout` });
       return runProbe({ ...options, onTimeout, report, signal }, (end) => {
-        const socket = connectToTarget({ ...address, lookup: options.lookup }, secure);
         const kind = secure === undefined ? 'TCP' : 'TCP+TLS';
         const pass = (): void => end({ status: 'passing', output: `${kind} connect ${target}: Success` });
         let closeTimer: Timer | undefined;
-        const waitForClose = (): void => {
+        const waitForClose = (socket: Socket): void => {
           socket.once('data', pass);
           socket.once('end', () => end({ status: 'critical', output: `${kind} connect ${target}: ${closedText}` }));
-          closeTimer = startTimeout(options.clock, Math.min(closeWaitMs, options.timeoutMs / 2), pass);
+          closeTimer = startTimeout(clock, Math.min(closeWaitMs, options.timeoutMs / 2), pass);
         };
-        socket.once(
-          secure === undefined ? 'connect' : 'secureConnect',
-          options.failOnClose === true ? waitForClose : pass,
-        );
-        socket.once('error', (error) => end({ status: 'critical', output: dialErrorText(error, target) }));
+        const fail = (error: Error): void => end({ status: 'critical', output: dialErrorText(error, target) });
+        const onReady = options.failOnClose === true ? waitForClose : pass;
+        const onConnect = (socket: Socket): void => {
+          socket.once('error', fail);
+          if (secure === undefined) onReady(socket);
+          else socket.once('secureConnect', () => onReady(socket));
+        };
+        const close = connectToTarget({ ...address, clock, lookup, secure }, onConnect, fail);
         return () => {
           closeTimer?.cancel();
-          socket.removeAllListeners();
-          socket.on('error', () => undefined);
-          socket.destroy();
+          close();
         };
       });
     },

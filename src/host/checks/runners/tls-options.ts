@@ -1,4 +1,5 @@
 /** The trusted CAs and the client certificate for checks that use TLS. */
+import { constants } from 'node:crypto';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions, createSecureContext, type SecureContext } from 'node:tls';
 
@@ -27,8 +28,8 @@ const contexts = new WeakMap<CheckTls, Map<boolean, CachedContext>>();
 
 /**
  * Returns the cached TLS context for these settings.
- * @param skipVerify disables certificate verification. As in Consul, old TLS versions and ciphers are then accepted
- * too.
+ * @param skipVerify disables certificate verification. As in Consul, old TLS versions, old ciphers and servers without
+ * secure renegotiation are then accepted too.
  */
 export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureContext {
   const cached = contexts.get(tls) ?? new Map<boolean, CachedContext>();
@@ -41,7 +42,13 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
     ca: ca === undefined ? undefined : [ca].flat(),
     cert,
     key,
-    ...(skipVerify ? { minVersion: 'TLSv1', ciphers: 'DEFAULT:@SECLEVEL=0' } : {}),
+    // As in Go, a trusted certificate need not be a root.
+    allowPartialTrustChain: true,
+    ...(skipVerify && {
+      minVersion: 'TLSv1',
+      ciphers: 'DEFAULT:@SECLEVEL=0',
+      secureOptions: constants.SSL_OP_LEGACY_SERVER_CONNECT,
+    }),
   });
   cached.set(skipVerify, { context, files });
   return context;

@@ -1,12 +1,13 @@
 /**
  * UDP checks send an empty datagram. Few servers respond to one, so no response counts as passing, as in Consul. The
- * check fails if the host reports that the port is unreachable.
+ * check fails if the host reports that the port is unreachable, unless another of its addresses has a listener.
  */
-import { createSocket } from 'node:dgram';
-import { lookup } from 'node:dns';
+import { createSocket, type Socket } from 'node:dgram';
+import type { LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { splitHostPort } from '../../../base/lib/index.ts';
+import { isLoopback, splitHostPort } from '../../../base/lib/index.ts';
+import { hostLookup } from '../../resolver/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
@@ -27,47 +28,46 @@ export function udpRunner(options: {
         return Promise.resolve();
       }
       const passing = { status: 'passing', output: `UDP connect ${target}: Success` } as const;
-      let isSent = false;
-      const onTimeout = (): CheckResult =>
-        isSent ? passing : { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
-      return runProbe({ ...options, onTimeout, report, signal }, (end) => {
-        let close = (): void => undefined;
+      const failureOf = (error: Error): CheckResult => ({
+        status: 'critical',
+        output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp'),
+      });
+      let timeoutResult: CheckResult = { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
+      return runProbe({ ...options, onTimeout: () => timeoutResult, report, signal }, (end) => {
+        let socket: Socket | undefined;
         let isFinished = false;
-        const fail = (error: Error): void => {
-          end({ status: 'critical', output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp') });
+        const closeSocket = (): void => {
+          socket?.removeAllListeners();
+          socket?.on('error', () => undefined).close();
+          socket = undefined;
         };
-        const resolve: LookupFunction = (isIP(address.host) === 0 && options.lookup) || lookup;
-        // An empty host means localhost, as in Go.
-        resolve(address.host || 'localhost', {}, (error, ip, family) => {
-          if (isFinished) return;
-          if (error !== null) {
-            fail(error);
-            return;
-          }
-          const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
-          close = () => {
-            socket.removeAllListeners();
-            socket.on('error', () => undefined);
-            socket.close();
-          };
-          socket.on('error', fail);
+        const probe = ([next, ...remaining]: readonly LookupAddress[], firstFailure?: CheckResult): void => {
+          closeSocket();
+          if (next === undefined) return end(firstFailure ?? timeoutResult);
+          // A silent address may be unreachable, so it outweighs an earlier error only on loopback.
+          timeoutResult = firstFailure === undefined || isLoopback(next.address) ? passing : firstFailure;
+          socket = createSocket(next.family === 6 ? 'udp6' : 'udp4');
+          socket.on('error', (error) => probe(remaining, firstFailure ?? failureOf(error)));
           socket.once('message', () => end(passing));
-          // The datagram is sent from a connected socket, because only such a socket receives ICMP "port unreachable"
-          // errors.
-          socket.once('connect', () => {
-            isSent = true;
-            socket.send('');
-          });
+          // Only a connected socket receives ICMP "port unreachable" errors.
+          socket.once('connect', () => socket?.send(''));
           try {
-            socket.connect(address.port, ip as string);
+            socket.connect(address.port, next.address);
           } catch (invalid) {
             // `connect` throws synchronously for port 0, which is reported as a failed check.
-            fail(invalid as Error);
+            end(failureOf(invalid as Error));
           }
+        };
+        const lookup = (isIP(address.host) === 0 && options.lookup) || hostLookup;
+        // An empty host means localhost, as in Go.
+        lookup(address.host || 'localhost', { all: true }, (error, found) => {
+          if (isFinished) return;
+          if (error === null) probe(found as LookupAddress[]);
+          else end(failureOf(error));
         });
         return () => {
           isFinished = true;
-          close();
+          closeSocket();
         };
       });
     },
