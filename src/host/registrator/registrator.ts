@@ -621,7 +621,9 @@ class Reconciler implements Registrator {
       });
       this.#enqueueLater(record, delayMs);
     }
-    record.problems = { notes: [error.message], warnings: [error.message] };
+    // A warning asks the user to correct the container's settings, about which an engine's error says nothing.
+    const warnings = error instanceof EngineError ? record.problems.warnings : [error.message];
+    record.problems = { notes: [...new Set([...warnings, error.message])], warnings };
     if (record.explanation !== undefined) record.explanation = { ...record.explanation, ...record.problems };
     this.#changes.increment();
   }

@@ -16,13 +16,12 @@ import {
   isUnknownContainer,
   type NetworkInspect,
 } from '../../../base/interfaces/index.ts';
-import { BoundedMap, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
+import { BoundedMap, isLoopback, isUnspecified, withTimeout } from '../../../base/lib/index.ts';
 import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork, networkNamesOf } from '../mapping/addresses/network-selection.ts';
 import { portOriginOf } from '../mapping/ports/derived-ports.ts';
 import { isAwsvpcPause } from '../mapping/ports/unpublished-reasons.ts';
 import type { RegistratorOptions } from '../options/options.ts';
-import { withRequestTimeout } from './request-timeout.ts';
 import {
   composeLabels,
   type ContainerFacts,
@@ -254,7 +253,9 @@ export class EngineInspector {
   }
 
   #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
-    return withRequestTimeout(this.#clock, engineTimeoutMs, `the Docker daemon (${what})`, signal, request);
+    const timeoutError = (): Error =>
+      new EngineError(`the Docker daemon (${what}) did not respond within ${engineTimeoutMs / 1000} s`, undefined);
+    return withTimeout(this.#clock, engineTimeoutMs, timeoutError, signal, request);
   }
 }
 

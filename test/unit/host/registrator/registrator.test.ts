@@ -974,3 +974,17 @@ test('containers with different Traefik routers get a warning if they share a de
     expect.stringContaining('shared with the container of the Traefik router blog'),
   ]);
 });
+
+test.each([
+  ['hangs', () => new Promise<never>(() => {}), 'did not respond'],
+  ['fails', () => Promise.reject(new EngineError('layer does not exist', 500)), 'layer does not exist'],
+])('an inspection that %s keeps the services, and is no warning about the settings', async (_, inspect, text) => {
+  const h = await host();
+  h.run('db');
+  await h.settle();
+  h.engine.inspectContainer = inspect;
+  h.registrator.reconcile();
+  await h.clock.advance(60_000);
+  expect(h.ids).toEqual(['reghost:db:80']);
+  expect(h.registrator.trackedContainers()).toMatchObject([{ notes: [expect.stringContaining(text)], warnings: [] }]);
+});
