@@ -1,6 +1,9 @@
 // Tests Docker checks on a real engine: their results, their output and especially the termination of commands that
 // hang. `docker top` verifies which processes remain in the container.
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Checks, createChecks } from '../../src/host/checks/index.ts';
 import type { ExecResult } from '../../src/base/interfaces/index.ts';
 import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
@@ -222,7 +225,18 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
     expect(result.outputBytesTotal).toBe(108_894);
   });
 
-  test('each run creates exactly one exec', async () => {
+  test('the deleted source of a bind mount does not return as a directory', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'portolan-mount-'));
+    onTestFinished(() => rm(directory, { recursive: true }));
+    const source = join(directory, 'app.conf');
+    await writeFile(source, '');
+    const id = await docker.run('-v', `${source}:/app.conf:ro`, 'acme/plain');
+    await rm(source);
+    expect(await remote.engine.exec(id, { argv: ['true'], ...limits })).toMatchObject({ exitCode: 0 });
+    expect(await readdir(directory)).toEqual([]);
+  });
+
+  test('each run creates exactly one exec, after one that looks for a shell', async () => {
     const id = await docker.run('acme/plain');
     const since = String(Math.floor(Date.now() / 1000));
     for (let i = 0; i < 3; i++) await remote.engine.exec(id, { argv: ['true'], ...limits });
@@ -238,7 +252,8 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       '--format',
       '{{.Action}}',
     );
-    expect(seen.split('\n').filter((action) => action.startsWith('exec_create'))).toHaveLength(3);
+    const commands = [...seen.matchAll(/^exec_create: (.*)/gm)].map(([, command]) => command!.trim());
+    expect(commands).toEqual(['/bin/sh -c exit', 'true', 'true', 'true']);
   });
 
   describe('while the command runs', () => {

@@ -304,6 +304,8 @@ export interface ExecOptions {
   readonly outputBytesMax: number;
   readonly env?: readonly string[];
   readonly user?: string;
+  /** Called when the command has started and is still running at its timeout, before it is killed. */
+  readonly onTimeout?: () => void;
 }
 
 export interface ExecResult {

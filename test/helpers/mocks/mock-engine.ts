@@ -187,10 +187,10 @@ export class MockEngine {
       else this.onLogs(response);
       return;
     }
-    const [, container = '', action] = /^\/containers\/([^/]+)\/(exec|archive)$/.exec(path) ?? [];
+    const [, container = '', action] = /^\/containers\/([^/]+)\/(exec)$/.exec(path) ?? [];
     if (this.#find(container) !== undefined || path === '/exec/mock/start') {
       response.statusCode = action === 'exec' ? 201 : 200;
-      response.end(action === 'exec' ? '{"Id":"mock"}' : action === undefined ? outputFrame(this.execOutput) : '');
+      response.end(action === 'exec' ? '{"Id":"mock"}' : outputFrame(this.execOutput));
       return;
     }
     const body = this.#read(path);

@@ -1,6 +1,8 @@
-/** Finds out once for each container what it offers for running and killing a command. That emits no Docker event. */
+/** Finds out once for each container what it offers for running and killing a command. */
+import { type Clock, EngineError } from '../../../base/interfaces/index.ts';
 import { BoundedMap } from '../../../base/lib/index.ts';
 import type { ExecApi } from './exec-api.ts';
+import { probeShell } from './shell-probe.ts';
 import { HostAccess } from './termination/host-access.ts';
 
 /** The number of containers about which facts are cached. The oldest entries are evicted first. */
@@ -14,23 +16,29 @@ interface ContainerTraits {
 
 export class ContainerTraitsCache {
   readonly #api: ExecApi;
+  readonly #clock: Clock;
   readonly #procPath: string;
   readonly #onEarlierExecs: (containerId: string) => void;
   readonly #traits = new BoundedMap<Promise<ContainerTraits>>({ entriesMax: cachedContainersMax });
 
   /** @param onEarlierExecs Called for a container that has execs before this process has started one. */
-  constructor(api: ExecApi, procPath: string, onEarlierExecs: (containerId: string) => void) {
+  constructor(api: ExecApi, clock: Clock, procPath: string, onEarlierExecs: (containerId: string) => void) {
     this.#api = api;
+    this.#clock = clock;
     this.#procPath = procPath;
     this.#onEarlierExecs = onEarlierExecs;
   }
 
-  /** If the engine fails, a shell is assumed until the next call. */
+  /**
+   * If the engine refuses a request, a shell is assumed until the next call, and the command reports the reason.
+   * @throws EngineError if the engine does not respond. It may do so again a moment later, when a wrong assumption would fail the command.
+   */
   of(containerId: string): Promise<ContainerTraits> {
     let known = this.#traits.get(containerId);
     if (known === undefined) {
-      known = this.#detect(containerId).catch(() => {
+      known = this.#detect(containerId).catch((error: unknown) => {
         this.#traits.delete(containerId);
+        if (error instanceof EngineError && error.isOutage) throw error;
         return { hasShell: true, needsTerminal: false };
       });
       this.#traits.set(containerId, known);
@@ -39,10 +47,8 @@ export class ContainerTraitsCache {
   }
 
   async #detect(containerId: string): Promise<ContainerTraits> {
-    const [container, hasShell] = await Promise.all([
-      this.#api.inspectContainer(containerId),
-      this.#api.hasShell(containerId),
-    ]);
+    const container = await this.#api.inspectBeforeExec(containerId);
+    const hasShell = await probeShell(this.#api, this.#clock, containerId);
     if ((container.ExecIDs ?? []).length > 0) this.#onEarlierExecs(containerId);
     return { hasShell, needsTerminal: !hasShell && !new HostAccess(this.#procPath, container).canSignal };
   }

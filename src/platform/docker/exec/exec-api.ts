@@ -9,7 +9,7 @@ const exitPollMs = 50;
 
 /** A request to the engine. */
 export interface EngineRequest {
-  readonly method: 'GET' | 'POST' | 'HEAD' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'DELETE';
   /** The path without the API version. A trailing `?` makes docker-modem append `query`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, unknown>>;
@@ -123,16 +123,11 @@ export class ExecApi {
     return this.#get(`${pathOf(containerId)}/json`);
   }
 
-  /** If the lookup is denied, for example by a filtering proxy, a shell is assumed. */
-  async hasShell(containerId: string): Promise<boolean> {
-    const path = `${pathOf(containerId)}/archive?`;
-    try {
-      await this.#transport.request({ method: 'HEAD', path, query: { path: '/bin/sh' }, success: [200] });
-      return true;
-    } catch (error) {
-      if (!(error instanceof EngineError) || error.isOutage) throw error;
-      return !isNotFound(error);
-    }
+  /** Inspects a container, and reports a failure as that of the exec that would follow. */
+  inspectBeforeExec(containerId: string): ReturnType<ExecApi['inspectContainer']> {
+    return this.inspectContainer(containerId).catch((error: unknown) => {
+      throw wrapCreateError(error, containerId);
+    });
   }
 
   async listProcesses(containerId: string): Promise<readonly ListedProcess[]> {
@@ -162,13 +157,17 @@ export class ExecApi {
     try {
       return ((await this.#transport.request({ method: 'POST', path, body, success: [201] })) as { Id: string }).Id;
     } catch (error) {
-      throw wrapEngineError(error, {
-        404: `create exec failed for unknown container ${containerId}`,
-        409: `create exec failed since container ${containerId} is paused or stopped`,
-        other: (status, body) => `create exec failed for container ${containerId}${status}${body}`,
-      });
+      throw wrapCreateError(error, containerId);
     }
   }
+}
+
+function wrapCreateError(error: unknown, containerId: string): unknown {
+  return wrapEngineError(error, {
+    404: `create exec failed for unknown container ${containerId}`,
+    409: `create exec failed since container ${containerId} is paused or stopped`,
+    other: (status, body) => `create exec failed for container ${containerId}${status}${body}`,
+  });
 }
 
 /**

@@ -5,6 +5,7 @@
 import type { Duplex } from 'node:stream';
 import {
   type Clock,
+  EngineError,
   type ExecOptions,
   type ExecResult,
   execStartMsMax,
@@ -48,7 +49,7 @@ export class DockerExec {
     this.#clock = clock;
     this.#random = random;
     this.#api = new ExecApi(transport, clock);
-    this.#traits = new ContainerTraitsCache(this.#api, procPath, (id) => void this.terminator.sweep(id));
+    this.#traits = new ContainerTraitsCache(this.#api, clock, procPath, (id) => void this.terminator.sweep(id));
     this.terminator = new Terminator({ ...options, procPath, api: this.#api, traits: this.#traits });
   }
 
@@ -92,16 +93,26 @@ export class DockerExec {
     const { containerId, stream, onTerminal } = exec;
     const output = new TailBuffer(options.outputBytesMax);
     const reading = onTerminal ? readRaw(stream, output) : readFrames(stream, output);
-    const { state, isComplete } = await this.#waitForEnd(exec, reading, options.timeoutMs);
+    const { state, isComplete, hasStarted } = await this.#waitForEnd(exec, reading, options.timeoutMs);
     // The output is captured first, because a terminal echoes the keys that kill the command.
     const written = outputOf(output, onTerminal);
     if (isComplete) return { exitCode: state.ExitCode ?? null, ...written, timedOut: false };
 
+    if (hasStarted && !hasExited(state)) options.onTimeout?.();
     const { argv, user } = options;
-    const { wasSignaled, ...ended } = await this.terminator.kill({ containerId, argv, user, mark, exec });
+    const { wasSignaled, ...ended } = await this.terminator.kill({
+      containerId,
+      argv,
+      user,
+      mark,
+      exec,
+      isPending: !hasStarted,
+    });
     // The exit code counts if only a child kept the output open, or if the engine was late in reporting the exit.
     const last = ended.gone && !wasSignaled ? await this.#api.inspect(exec) : state;
     const exitCode = hasExited(last) ? (last.ExitCode ?? null) : null;
+    if (exitCode === null && !hasStarted)
+      throw new EngineError(`Docker has not started the command within ${execStartMsMax / 1000} s`, undefined);
     return { exitCode, ...written, timedOut: exitCode === null, ended };
   }
 
@@ -110,7 +121,7 @@ export class DockerExec {
     exec: StartedExec,
     reading: Promise<void>,
     timeoutMs: number,
-  ): Promise<{ readonly state: ExecInspect; readonly isComplete: boolean }> {
+  ): Promise<{ readonly state: ExecInspect; readonly isComplete: boolean; readonly hasStarted: boolean }> {
     const clock = this.#clock;
     const pollMs = Math.min(poll.maxMs, Math.max(poll.minMs, timeoutMs * poll.timeoutShare));
     const startDeadlineMs = clock.monotonicMs() + execStartMsMax;
@@ -124,14 +135,15 @@ export class DockerExec {
       const askedMs = clock.monotonicMs();
       const state = await this.#api.inspect(exec);
       const isComplete = hadOutputEnded && state.Running !== true;
-      if (isComplete || isOverdue) return { state, isComplete };
+      if (isComplete || (isOverdue && deadlineMs !== undefined)) return { state, isComplete, hasStarted: true };
       // Podman reports the exit code 0 for an exec that has not started.
       const hasStarted = (state.Pid ?? 0) > 0 || (hasExited(state) && state.ExitCode !== 0);
+      if (isOverdue && !hasStarted) return { state, isComplete, hasStarted };
       if (hasStarted) deadlineMs ??= clock.monotonicMs() + timeoutMs;
       // While a child of an exited command keeps the output open, Docker delays this response by up to two seconds.
       if (hasStarted && hasExited(state) && clock.monotonicMs() - askedMs >= timeoutMs) {
         await waitAtMost(clock, pollMs, outputEnd);
-        return { state, isComplete: false };
+        return { state, isComplete: false, hasStarted };
       }
       // If the output ends before the command, a proxy has closed the idle connection.
       if (hadOutputEnded) await sleep(clock, pollMs);

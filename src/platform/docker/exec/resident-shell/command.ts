@@ -69,8 +69,10 @@ export class ResidentCommand implements RepeatedCommand {
 
   async #selectShell(signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#pool.deps;
-    // If the request fails, the exec reports the reason.
-    const container = await engine.inspectContainer(this.#container, signal).catch(() => undefined);
+    // A shell keeps working while Docker has locked its container. After a refusal, the exec reports the reason.
+    const container = await engine
+      .inspectContainer(this.#container, signal)
+      .catch((error: unknown) => (error instanceof EngineError && error.isOutage ? this.#shell?.container : undefined));
     const isAllowed = container !== undefined && this.#mayUseShell && allowsShell(container);
     this.#useShell(isAllowed ? this.#pool.acquire(container, this.#owner) : undefined);
     // A name can pass to another container at any time, so it is resolved for each run.
@@ -86,7 +88,7 @@ export class ResidentCommand implements RepeatedCommand {
 
 /** A shell would ignore any further option, such as a user, which would then apply only to the first run. */
 function canRunInShell(options: ExecOptions): boolean {
-  const { argv, timeoutMs: _timeoutMs, outputBytesMax: _outputBytesMax, ...further } = options;
+  const { argv, timeoutMs: _timeoutMs, outputBytesMax: _outputBytesMax, onTimeout: _onTimeout, ...further } = options;
   return isShellSafe(argv) && Object.values(further).every((value) => value === undefined);
 }
 

@@ -28,7 +28,7 @@ const startWaitMs = 2_000;
 const outputWaitMs = 2_000;
 
 /** The options of an exec that a shell can apply. */
-export type ShellCommand = Pick<ExecOptions, 'argv' | 'timeoutMs' | 'outputBytesMax'>;
+export type ShellCommand = Pick<ExecOptions, 'argv' | 'timeoutMs' | 'outputBytesMax' | 'onTimeout'>;
 
 export interface ShellDeps {
   readonly engine: Pick<DockerEngine, 'exec' | 'inspectContainer'>;
@@ -138,14 +138,22 @@ export class ResidentShell {
     return (await this.#deps.engine.inspectContainer(this.#containerId)).State?.Paused === true;
   }
 
-  async #supervise(reply: Reply, mark: string, { argv, timeoutMs }: ShellCommand): Promise<ExecResult | undefined> {
+  async #supervise(
+    reply: Reply,
+    mark: string,
+    { argv, timeoutMs, onTimeout }: ShellCommand,
+  ): Promise<ExecResult | undefined> {
     const { clock, engine, terminator } = this.#deps;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const hasExited = await this.#connection.waitFor(() => reply.exitCode !== undefined, timeoutMs);
     const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
     if (hasExited) await this.#connection.waitFor(() => reply.hasEnded, Math.min(leftMs, outputWaitMs));
-    // A hung engine also withholds the reply. This request then fails, so that the command is not blamed.
-    if (this.isOpen && !reply.hasEnded) await engine.inspectContainer(this.#containerId);
+    try {
+      // A hung engine also withholds the reply. This request then fails, so that the caller tests the engine.
+      if (this.isOpen && !reply.hasEnded) await engine.inspectContainer(this.#containerId);
+    } finally {
+      if (this.isOpen && reply.exitCode === undefined) onTimeout?.();
+    }
 
     const { exitCode = null, output } = reply;
     const result = {

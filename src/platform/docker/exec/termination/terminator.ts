@@ -4,6 +4,7 @@
  */
 import {
   type Clock,
+  EngineError,
   type ExecResult,
   isUnknownContainer,
   type Logger,
@@ -38,6 +39,8 @@ export interface TimedOutRun {
   readonly mark: string;
   readonly user?: string | undefined;
   readonly exec?: StartedExec;
+  /** Whether the engine had not started the command's process when the run was given up. */
+  readonly isPending?: boolean;
   /** The marker of the resident shell that runs the command. It must start no other command while this one survives. */
   readonly shellMark?: string;
 }
@@ -109,6 +112,8 @@ export class Terminator {
     if (own.length < survivorsBeforeDelay) return;
     const delayMs = survivorDelayMs * 2 ** (own.length - survivorsBeforeDelay);
     if (this.#deps.clock.monotonicMs() >= own.at(-1)!.sinceMs + delayMs) return;
+    if (own.every(({ run }) => run.isPending === true))
+      throw new EngineError(`Docker has not started ${own.length} earlier runs of the command`, undefined);
     throw new Error(`Timed out: ${own.length} earlier runs are still running; the agent's log says why`);
   }
 

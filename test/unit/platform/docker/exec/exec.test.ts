@@ -20,6 +20,8 @@ interface Inspected {
 
 const running: Inspected = { Running: true, ExitCode: null, Pid: 77 };
 const exited: Inspected = { Running: false, ExitCode: 137, Pid: 77 };
+const withShell = { exitCode: 0, output: '' };
+const withoutShell = { exitCode: 127, output: 'exec: "/bin/sh": stat /bin/sh: no such file or directory' };
 
 let clock: VirtualClock;
 let requests: string[];
@@ -32,7 +34,7 @@ let inspected: Inspected;
 let isKillable: boolean;
 let isPaused: boolean;
 let streams: PassThrough[];
-let hasShell: boolean;
+let shellProbe: typeof withShell;
 let commands: string[][];
 let createdExecs: unknown[];
 let listedProcesses: string[][];
@@ -53,7 +55,7 @@ beforeEach(() => {
   isKillable = true;
   isPaused = false;
   streams = [];
-  hasShell = true;
+  shellProbe = withShell;
   commands = [];
   createdExecs = [];
   vi.spyOn(TreeKill.prototype, 'run').mockImplementation(async function (this: TreeKill) {
@@ -63,19 +65,22 @@ beforeEach(() => {
     return [];
   });
   const transport: EngineTransport = {
-    request: async ({ method, path, body }: EngineRequest) => {
+    request: async ({ path, body }: EngineRequest) => {
       requests.push(path);
-      if (method === 'HEAD' && !hasShell) throw new EngineError('no such file', 404);
-      if (method === 'HEAD') return undefined;
+      if (path === '/exec/shell/json') return { Running: false, ExitCode: shellProbe.exitCode };
       if (path === '/containers/web/json') return { Id: 'web', State: { Pid: 7, Running: true, Paused: isPaused } };
       if (path.endsWith('/top')) return { Titles: ['PID', 'PPID', 'CMD'], Processes: listedProcesses };
       if (!path.endsWith('/exec')) return inspected;
-      createdExecs.push(body);
       const { Cmd, Env } = body as { Cmd: string[]; Env: string[] };
+      if (Cmd.join(' ') === '/bin/sh -c exit') return { Id: 'shell' };
+      createdExecs.push(body);
       expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}-1000ms$/);
       return { Id: `exec${commands.push(Cmd)}` };
     },
-    stream: async () => streams[streams.push(new PassThrough()) - 1]!,
+    stream: async ({ path }) =>
+      path === '/exec/shell/start'
+        ? new PassThrough().end(frame(1, shellProbe.output))
+        : streams[streams.push(new PassThrough()) - 1]!,
   };
   const metrics = recordingMetrics();
   counters = metrics.counters;
@@ -124,6 +129,28 @@ describe('the timeout', () => {
     expect(killTimesMs).toEqual([delayMs + 1050]);
   });
 
+  test('never applies to commands that the engine does not start', async () => {
+    inspected = { ...running, Pid: 0 };
+    isKillable = false;
+    const onTimeout = vi.fn();
+    for (const subject of ['the command', 'the command', '2 earlier runs']) {
+      const result = exec.run('web', { ...options, onTimeout }).catch((error: unknown) => error);
+      await clock.advance(40_000);
+      expect(await result).toMatchObject({
+        isOutage: true,
+        message: expect.stringContaining(`has not started ${subject}`),
+      });
+    }
+    expect(onTimeout).not.toHaveBeenCalled();
+  });
+
+  test('is announced before the kill', async () => {
+    const killsBefore: number[] = [];
+    void exec.run('web', { ...options, onTimeout: () => killsBefore.push(killTimesMs.length) });
+    await clock.advance(2_000);
+    expect([killsBefore, killTimesMs]).toEqual([[0], [1100]]);
+  });
+
   test('does not include a late report of the exit', async () => {
     isKillable = false;
     succeedAfter(2500);
@@ -132,7 +159,10 @@ describe('the timeout', () => {
 
   test('applies to a child that keeps the output open, although Docker delays the inspection', async () => {
     succeedAfter(2000);
-    vi.spyOn(ExecApi.prototype, 'inspect').mockImplementationOnce(() => sleep(clock, 1900).then(() => succeeded));
+    // The first inspection is that of the shell's probe.
+    vi.spyOn(ExecApi.prototype, 'inspect')
+      .mockResolvedValueOnce(succeeded)
+      .mockImplementationOnce(() => sleep(clock, 1900).then(() => succeeded));
     expect(await runLong()).toMatchObject({ exitCode: 0, timedOut: false });
     expect(killTimesMs).toEqual([2000]);
   });
@@ -218,8 +248,29 @@ test('the output contains stdout and stderr, regardless of chunk boundaries', as
   );
 });
 
+test.each([
+  [127, 'chdir to cwd ("/app") set in config.json failed: no such file or directory'],
+  [128, 'cannot exec in a paused container'],
+  [137, ''],
+])('a shell that fails with %i and %j is not taken for missing, and is tried again', async (exitCode, output) => {
+  for (shellProbe of [{ exitCode, output }, withoutShell]) {
+    succeedAfter(60);
+    await runLong();
+  }
+  expect(createdExecs).toMatchObject([{ Tty: false }, { Tty: true }]);
+});
+
+test('no command runs while the engine does not say whether there is a shell', async () => {
+  vi.spyOn(ExecApi.prototype, 'inspectContainer').mockRejectedValueOnce(new EngineError('no response', undefined));
+  expect(await runLong()).toMatchObject({
+    isOutage: true,
+    message: 'create exec failed for container web: no response',
+  });
+  expect(commands).toEqual([]);
+});
+
 describe('a container without a shell', () => {
-  beforeEach(() => void (hasShell = false));
+  beforeEach(() => void (shellProbe = withoutShell));
 
   async function run(argv: string[], ExitCode: number, written = '', outputBytesMax = 4096) {
     inspected = { Running: false, ExitCode, Pid: 5 };
@@ -275,7 +326,7 @@ describe('a container without a shell', () => {
   });
 
   test('a shell runs the whole command if there is one', async () => {
-    hasShell = true;
+    shellProbe = withShell;
     await run(['/bin/sh', '-c', 'probe || exit 2'], 2);
     expect(commands).toEqual([['/bin/sh', '-c', 'probe || exit 2']]);
   });

@@ -243,6 +243,22 @@ test('an engine that hangs during a run is an outage and not a timeout', async (
   await expect(run(await add())).rejects.toMatchObject({ isOutage: true });
 });
 
+test.each(['c1', 'name'])(
+  'the shell of %s runs commands and times them out while Docker has locked it',
+  async (ref) => {
+    const { add, run, state, clock, engine } = setUp();
+    const onTimeout = vi.fn();
+    const command = await add(ref, ['check'], { onTimeout });
+    await run(command);
+    engine.inspectContainer.mockRejectedValue(new EngineError('no response', undefined));
+    await clock.advance(600_000);
+    expect(textOf(await run(command))).toBe('shell');
+    state.reply = started;
+    await expect(run(command)).rejects.toMatchObject({ isOutage: true });
+    expect(onTimeout).toHaveBeenCalledOnce();
+  },
+);
+
 test('an unusable shell is closed, and is retried with a growing delay', async () => {
   const { add, run, state, clock, shells } = setUp();
   const command = await add();
