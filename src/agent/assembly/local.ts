@@ -121,7 +121,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       tls: checkTls(context),
       bridge: bridgeNetworkOf(context.addresses),
     },
-    onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
+    onStatus: (...result) => registry.onCheckResult(...result),
   });
   const node = () => ({
     ID: nodeId,

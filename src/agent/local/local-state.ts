@@ -41,7 +41,7 @@ export interface LocalCheck {
   readonly token: string;
   readonly origin: Origin;
   inSync: boolean;
-  /** The monotonic time at which the check became critical, in ms. */
+  /** The monotonic time of the first failed result since the check became critical, in ms. */
   criticalSinceMs: number | undefined;
   /** The pending sync of an output-only change, with its monotonic time in ms. */
   deferred: { readonly timer: Timer; readonly dueMs: number } | undefined;
@@ -220,8 +220,7 @@ export class LocalState {
     const previous = this.#checks.get(check.CheckID);
     if (isUnchangedFileDefinition(previous, entry)) return;
     previous?.deferred?.timer.cancel();
-    const criticalSinceMs =
-      check.Status === 'critical' ? (previous?.criticalSinceMs ?? this.#clock.monotonicMs()) : undefined;
+    const criticalSinceMs = check.Status === 'critical' ? previous?.criticalSinceMs : undefined;
     if (previous && previous.check.ServiceID !== check.ServiceID) {
       this.#checksOfService.get(previous.check.ServiceID)?.delete(check.CheckID);
       this.#notifyServiceListeners(previous.check.ServiceID);
@@ -235,6 +234,18 @@ export class LocalState {
     this.dirtyChecks.add(check.CheckID);
     if (!previous && check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-started', check });
     this.#changed(true, check.ServiceID);
+  }
+
+  /** Gives checks new IDs, by their former ones, and keeps their results. */
+  renameChecks(newIds: ReadonlyMap<string, string>): void {
+    const renamed = [...newIds].map(([formerId, id]) => ({ ...this.#checks.get(formerId)!, id }));
+    for (const formerId of newIds.keys()) this.removeCheck(formerId);
+    for (const { id, check, definition, token, origin, criticalSinceMs } of renamed) {
+      this.setCheck({ check: { ...check, CheckID: id }, definition: { ...definition, id }, token, origin });
+      this.#checks.get(id)!.criticalSinceMs = criticalSinceMs;
+      // A service is sent together with its checks and before removals, so the catalog never lacks a failing check.
+      this.markServiceDirty(check.ServiceID);
+    }
   }
 
   /** Removes a check. Returns false if the check is unknown. */
@@ -255,15 +266,16 @@ export class LocalState {
    * changes on every run and would constantly wake all blocking queries. The first output is also synced at once,
    * because a check that starts as critical would otherwise show no reason for minutes. For the same reason, the new
    * output of a failing check is synced within seconds.
+   * @param isProvisional Whether the result is no evidence of a failure, so that it does not start the time until deregistration.
    */
-  updateCheck(id: string, status: string, output: string): void {
+  updateCheck(id: string, status: string, output: string, isProvisional = false): void {
     const entry = this.#checks.get(id);
     if (!entry) return;
+    if (status !== 'critical') entry.criticalSinceMs = undefined;
+    else if (!isProvisional) entry.criticalSinceMs ??= this.#clock.monotonicMs();
     const Output = this.#options.discardCheckOutput ? '' : output;
     if (entry.check.Status === status && entry.check.Output === Output) return;
     const change = entry.check.Status !== status || entry.check.Output === '';
-    if (status !== 'critical') entry.criticalSinceMs = undefined;
-    else entry.criticalSinceMs ??= this.#clock.monotonicMs();
     const before = entry.check;
     entry.check = { ...before, Status: status, Output };
     this.#checkRecords.set(id, entry.check);

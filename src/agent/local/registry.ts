@@ -52,12 +52,15 @@ import type { LocalState, Origin } from './local-state.ts';
 import { type PersistedCheckState, type PersistedService, type Persistence, PersistenceError } from './persistence.ts';
 import { RegistrationAuthorization, type ScriptPermissions } from './registration-authorization.ts';
 import { registrationWarnings } from './registration-warnings.ts';
+import { findRenamedChecks } from './renamed-checks.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 
 /** The interval of the scan for services that have been critical for too long, in ms. */
 const reapIntervalMs = 30_000;
 /** The minimum `deregister_critical_service_after`, in ms. Shorter values are raised to it. */
 const reapAfterMinimumMs = 60_000;
+/** The delay before the early run of a check from the API, in ms. Its client can read the initial status meanwhile. */
+const apiEarlyRunDelayMs = 1_000;
 
 const defaultNodeMaintenanceReason =
   'Maintenance mode is enabled for this node, but no reason was provided. This is a default message.';
@@ -235,6 +238,7 @@ export class Registry {
     { replaceExistingChecks, origin, keepsCheck, restartedChecks = [] }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
+    const renaming = origin === 'file' ? this.#renameChecks(service.ID, checks) : [];
     // A non-container service can replace a container's service that has the same ID. The container's checks are then
     // dropped, because they would mark the new service as failed when the container exits.
     const replacesContainer =
@@ -260,7 +264,27 @@ export class Registry {
       origin === 'file' ? undefined : this.#persistence?.saveService({ service, token }),
       ...checks.map((registration) => this.#saveCheck(registration, newChecks.includes(registration), token, origin)),
       ...dropped.map((id) => this.#persistence?.removeCheck(id)),
+      ...renaming,
     ]);
+  }
+
+  /** Keeps the results and timers of the checks whose generated ID is their only change. Returns the pending writes. */
+  #renameChecks(serviceId: string, checks: readonly CheckRegistration[]): readonly (Promise<void> | undefined)[] {
+    const state = this.#state;
+    const current = [...state.checkIdsOf(serviceId)].map((id) => state.checks.get(id)!);
+    const newIds = findRenamedChecks(
+      current.filter(({ origin }) => origin === 'file'),
+      checks,
+    );
+    const reportedIds = [...newIds].filter(([formerId]) => this.#hasReported.has(formerId)).map(([, id]) => id);
+    state.renameChecks(newIds);
+    this.#checks.rename(newIds);
+    const affectedIds = new Set([...newIds].flat());
+    for (const id of affectedIds) this.#hasReported.delete(id);
+    for (const id of reportedIds) this.#hasReported.add(id);
+    return [...affectedIds].map((id) =>
+      this.#hasReported.has(id) ? this.#saveState(id) : this.#persistence?.removeCheckState(id),
+    );
   }
 
   async #saveCheck(
@@ -649,12 +673,12 @@ export class Registry {
       status: Status,
       output: Output,
       runsEagerly: container !== undefined,
+      earlyRunDelayMs: origin === 'file' ? 0 : apiEarlyRunDelayMs,
       container,
-      containerPort: tcpPortOf(service),
+      containerPort: container === undefined ? service?.Port || undefined : tcpPortOf(service),
       isFromLabels: container !== undefined && isContainerCheckId(id, check.ServiceID),
       token,
       ...(restored === undefined ? {} : { restored: true }),
-      ...(restored?.expiresAtMs === undefined ? {} : { ttlExpiresAtMs: restored.expiresAtMs }),
     });
   }
 
@@ -673,13 +697,15 @@ export class Registry {
   }
 
   /** Records a check result. This works even if the disk and all servers are unavailable. */
-  onCheckResult(id: string, status: CheckStatus, output: string): void {
+  onCheckResult(id: string, status: CheckStatus, output: string, isProvisional = false): void {
     const before = this.#state.checks.get(id)?.check.Status;
-    this.#state.updateCheck(id, status, output);
-    // The state of a TTL check is saved by `updateTtlCheck`, whose caller waits for the write.
-    if (before === undefined || this.#checks.ttlExpiresAt(id) !== undefined) return;
+    this.#state.updateCheck(id, status, output, isProvisional);
+    // After a restart, a saved provisional result would count as a real one.
+    if (before === undefined || (isProvisional && before === status)) return;
     const isFirst = !this.#hasReported.has(id);
     this.#hasReported.add(id);
+    // The state of a TTL check is saved by `updateTtlCheck`, whose caller waits for the write.
+    if (this.#checks.ttlExpiresAt(id) !== undefined) return;
     if (isFirst || before !== status) void this.#saveState(id);
   }
 

@@ -10,6 +10,7 @@ import { AliasCheck, type AliasSource } from './alias.ts';
 import { type BridgeNetwork, withBridgeAdvice } from './bridge-advice.ts';
 import { ContainerPauses } from './container-pauses.ts';
 import { ContainerSlots } from './container-slots.ts';
+import type { EarlyRunOptions } from './early-runs.ts';
 import { IntervalCheck, type IntervalCheckDeps } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
 import type { CheckRunner } from './runner.ts';
@@ -42,6 +43,8 @@ export const runsMaxPerType = 64;
  * container can have thousands of checks. If they hang, they use only one slot of the other half.
  */
 const sharedContainerSlots = runsMaxPerType / 2;
+/** The number of slots of each check type that early runs can use. Thousands of new checks leave the others free. */
+const earlyRunSlots = runsMaxPerType / 2;
 
 /**
  * How long a stop waits for commands that are being killed, in ms. A hung engine must not block the agent's shutdown, because
@@ -75,16 +78,17 @@ export interface ChecksDeps {
   readonly engines: readonly DockerEngine[];
   readonly aliasSource: AliasSource;
   readonly options?: ChecksOptions;
-  /** Called for every result that meets the thresholds, even if it equals the previous one. */
-  readonly onStatus: (checkId: string, status: CheckStatus, output: string) => void;
+  /**
+   * Called for every result that meets the thresholds, even if it equals the previous one. A provisional result is no
+   * evidence about the service: an early run has failed, or the check could not run.
+   */
+  readonly onStatus: (checkId: string, status: CheckStatus, output: string, isProvisional: boolean) => void;
 }
 
 /** The state that a check starts with. */
 interface InitialState {
   readonly status: string;
   readonly output: string;
-  /** The expiry of a restored TTL check, as wall time in ms ({@link Checks.ttlExpiresAt}). */
-  readonly ttlExpiresAtMs?: number;
   /**
    * Whether the status is from before a restart. The check starts with that status and runs immediately to verify it.
    */
@@ -94,9 +98,11 @@ interface InitialState {
    * first passes.
    */
   readonly runsEagerly?: boolean;
+  /** The delay before the early runs, in ms. Only a critical check has them, unless it runs immediately anyway. */
+  readonly earlyRunDelayMs?: number;
   /** The ID of the container that the check's service belongs to. */
   readonly container?: string | undefined;
-  /** The service's TCP port inside that container. The first run of a command waits until the container listens on it. */
+  /** The service's TCP port inside its container. The first run of a command waits until the container listens on it. */
   readonly containerPort?: number | undefined;
   /** Whether the container's labels define the check, which restricts the addresses that it may connect to. */
   readonly isFromLabels?: boolean;
@@ -110,6 +116,8 @@ export interface Checks {
    * definition replaces the old one. A definition without a type (maintenance) never runs.
    */
   add(checkId: string, definition: CheckDefinition, initial: InitialState): void;
+  /** Gives checks new IDs, by their former ones, without restarting them. Any other check with such an ID is removed. */
+  rename(newIds: ReadonlyMap<string, string>): void;
   /** Stops a check and aborts its current run. An unknown ID is ignored. */
   remove(checkId: string): void;
   /** @throws CheckTypeError if the check does not exist or is not a TTL check. */
@@ -134,16 +142,20 @@ type RunningCheck =
   | { readonly kind: 'interval'; readonly check: StoppableCheck }
   | { readonly kind: 'none' };
 
+interface ManagedCheck {
+  readonly definition: CheckDefinition;
+  readonly token: string;
+  readonly log: StatusLog;
+  readonly running: RunningCheck;
+}
+
 export function createChecks(deps: ChecksDeps): Checks {
   return new CheckManager(deps);
 }
 
 class CheckManager implements Checks {
   readonly #deps: ChecksDeps;
-  readonly #checks = new Map<
-    string,
-    { readonly definition: CheckDefinition; readonly token: string; readonly running: RunningCheck }
-  >();
+  readonly #checks = new Map<string, ManagedCheck>();
   readonly #limiters = new Map<string, ConcurrencyLimiter>();
   /** The slots of containers, by pool. */
   readonly #containerSlots = new Map<string, ContainerSlots>();
@@ -171,7 +183,19 @@ class CheckManager implements Checks {
     if (known?.token === token && isDeepStrictEqual(runtimeFieldsOf(known.definition), runtimeFieldsOf(definition)))
       return;
     this.remove(checkId);
-    this.#checks.set(checkId, { definition, token, running: this.#start(checkId, definition, initial) });
+    const log = new StatusLog(this.#deps.logger, checkId, initial.restored === true ? initial.status : undefined);
+    this.#checks.set(checkId, { definition, token, log, running: this.#start(log, definition, initial) });
+  }
+
+  rename(newIds: ReadonlyMap<string, string>): void {
+    const renamed = [...newIds].map(([formerId, id]) => ({ id, check: this.#checks.get(formerId) }));
+    for (const formerId of newIds.keys()) this.#checks.delete(formerId);
+    for (const { id, check } of renamed) {
+      this.remove(id);
+      if (check === undefined) continue;
+      check.log.checkId = id;
+      this.#checks.set(id, { ...check, definition: { ...check.definition, id } });
+    }
   }
 
   remove(checkId: string): void {
@@ -215,38 +239,38 @@ class CheckManager implements Checks {
     });
   }
 
-  #start(checkId: string, definition: CheckDefinition, initial: InitialState): RunningCheck {
+  /** The check reads its ID from `log` whenever it needs it, because it can be renamed. */
+  #start(log: StatusLog, definition: CheckDefinition, initial: InitialState): RunningCheck {
     const { clock, random, metrics, options = {} } = this.#deps;
     const logger = this.#deps.logger;
     const type = checkTypeOf(definition);
     const outputBytesMax = outputLimit(options.outputMaxSize ?? outputBytesDefault, definition.outputMaxSize);
-    const log = new StatusLog(logger, checkId, initial.restored === true ? initial.status : undefined);
-    const report = (status: CheckStatus, rawOutput: string, isEarly: boolean): void => {
+    const report: Report = (status, rawOutput, isEarly, isProvisional = false) => {
       const output = options.discardOutput?.() === true ? '' : redactUrls(rawOutput);
       log.record(status, output, isEarly);
-      this.#deps.onStatus(checkId, status, output);
+      this.#deps.onStatus(log.checkId, status, output, isProvisional);
     };
     const onStatus = (status: CheckStatus, output: string): void => report(status, output, false);
     const { container } = initial;
     if (type === 'ttl') {
-      if (container !== undefined) this.#pauses.record(checkId, container, initial.status, initial.output);
-      const { ttlExpiresAtMs, output: lastOutput } = initial;
-      const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
+      if (container !== undefined) this.#pauses.record(log.checkId, container, initial.status, initial.output);
       const ttlMs = definition.ttlMs ?? 0;
       // For a newly started container, an initial critical report is not logged, because it usually means only that the
       // container is not ready yet.
       let isEarly = initial.runsEagerly === true;
       const onReport = (status: CheckStatus, output: string): void => {
-        if (container !== undefined) this.#pauses.record(checkId, container, status, output);
+        if (container !== undefined) this.#pauses.record(log.checkId, container, status, output);
         report(status, output, isEarly);
         isEarly = false;
       };
-      const deps = { clock, ttlMs, outputBytesMax, lastOutput, onStatus: onReport };
-      return { kind: 'ttl', check: new TtlCheck({ ...deps, ...restored }) };
+      const deps = { clock, ttlMs, outputBytesMax, lastOutput: initial.output, onStatus: onReport };
+      return { kind: 'ttl', check: new TtlCheck(deps) };
     }
     if (type === 'alias') {
       const target = {
-        checkId,
+        get checkId(): string {
+          return log.checkId;
+        },
         ownServiceId: definition.serviceId ?? '',
         node: definition.aliasNode ?? '',
         serviceId: definition.aliasService ?? '',
@@ -262,7 +286,10 @@ class CheckManager implements Checks {
     const configuredMs = definition.intervalMs ?? 0;
     const intervalMs = effectiveIntervalMs(configuredMs);
     if (configuredMs < intervalMs) {
-      logger.warn('check has interval below minimum', { check: checkId, minimum_interval: `${intervalMsMin / 1000}s` });
+      logger.warn('check has interval below minimum', {
+        check: log.checkId,
+        minimum_interval: `${intervalMsMin / 1000}s`,
+      });
     }
     const restoredStatus = initial.restored === true ? (initial.status as CheckStatus) : undefined;
     const thresholds = new Thresholds({
@@ -276,14 +303,19 @@ class CheckManager implements Checks {
     const pause = container === undefined ? undefined : this.#pauses.of(container);
     const runLimited = <T>(isSlow: boolean, task: () => Promise<T>): Promise<T> =>
       this.#runLimited(isSlow ? `slow ${type}` : type, container, task);
-    const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, runLimited, clock, logger, metrics };
+    const deps = { type, schedule, runner, timeoutMs, thresholds, runLimited, clock, logger, metrics };
     const start = (onResult: Report, waitForStart?: IntervalCheckDeps['waitForStart']): IntervalCheck =>
       new IntervalCheck({
         ...deps,
+        get checkId(): string {
+          return log.checkId;
+        },
         restoredStatus,
+        initialStatus: initial.status as CheckStatus,
+        earlyRuns: runsEagerly ? undefined : this.#earlyRuns(definition, initial, intervalMs),
         pause,
         waitForStart,
-        onStatus: (status, output) => onResult(status, output, schedule.isEager),
+        onStatus: onResult,
       });
     if (container === undefined || definition.scriptArgs === undefined)
       return { kind: 'interval', check: start(report) };
@@ -294,14 +326,33 @@ class CheckManager implements Checks {
     const wait = this.#startWaits.add({ container, key, port: initial.containerPort, intervalMs });
     // A wait would leave a passing status unverified, and a restored check has already had its first run.
     const mayWait = initial.status !== 'passing' && initial.restored !== true;
-    const reportAndRecord: Report = (status, output, isEarly) => {
-      if (status === 'passing') wait.recordPass();
-      report(status, output, isEarly);
+    const reportAndRecord: Report = (status, output, isEarly, isProvisional) => {
+      if (status === 'passing' && isProvisional !== true) wait.recordPass();
+      report(status, output, isEarly, isProvisional);
     };
     const check = this.#sharedCommands.join(key, reportAndRecord, (onResult) =>
       start(onResult, mayWait ? wait.begin : undefined),
     );
     return { kind: 'interval', check };
+  }
+
+  /** A check that starts as passing or warning has no early runs, because people use that status as a grace period. */
+  #earlyRuns(definition: CheckDefinition, initial: InitialState, intervalMs: number): EarlyRunOptions | undefined {
+    const { earlyRunDelayMs: delayMs, containerPort: port } = initial;
+    if (delayMs === undefined || initial.status !== 'critical') return undefined;
+    const { dockerContainerId: container = '', scriptArgs } = definition;
+    const type = checkTypeOf(definition);
+    const limiter = this.#limiter(`early ${type}`, earlyRunSlots);
+    const wait =
+      type === 'docker'
+        ? this.#startWaits.add({ container, key: JSON.stringify(scriptArgs), port, intervalMs })
+        : undefined;
+    return {
+      delayMs,
+      isCommand: type === 'script' || type === 'docker',
+      waitForStart: wait?.begin,
+      runLimited: (task, isRetry) => limiter.run(task, { urgent: !isRetry }),
+    };
   }
 
   /**
@@ -317,8 +368,8 @@ class CheckManager implements Checks {
   }
 
   /** Returns a pool's limiter. It prevents 200 containers that start together from causing 200 simultaneous execs. */
-  #limiter(pool: string): ConcurrencyLimiter {
-    const limiter = this.#limiters.get(pool) ?? new ConcurrencyLimiter(this.#deps.options?.runsMax ?? runsMaxPerType);
+  #limiter(pool: string, size = this.#deps.options?.runsMax ?? runsMaxPerType): ConcurrencyLimiter {
+    const limiter = this.#limiters.get(pool) ?? new ConcurrencyLimiter(size);
     this.#limiters.set(pool, limiter);
     return limiter;
   }

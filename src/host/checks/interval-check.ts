@@ -3,8 +3,10 @@ import type { Clock, Logger, MetricLabels, Metrics, Timer } from '../../base/int
 import { waitAtMost } from '../../base/lib/index.ts';
 import type { CheckStatus } from '../../base/model/index.ts';
 import type { PauseState } from './container-pauses.ts';
+import { type EarlyRunOptions, EarlyRuns } from './early-runs.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 import type { Schedule } from './schedule.ts';
+import type { Report } from './shared-commands.ts';
 import { superviseRun } from './supervised-run.ts';
 import type { Thresholds } from './thresholds.ts';
 
@@ -17,6 +19,10 @@ export const slotHoldMsMax = 30_000;
 const slowRunMs = 1_000;
 /** How long the next run waits for the process of a timed-out run to exit, in ms. */
 export const cleanupWaitMsMax = 60_000;
+/** How long a check keeps its status while its runs are blocked, in ms. It outlasts most copies and commits of a container. */
+const blockedMsMax = 600_000;
+/** A blocked run is repeated after this time at the latest, in ms, so that its limit also holds for long intervals. */
+const blockedRetryMs = 30_000;
 
 /** The name and the labels are reused, because the metrics cache their work by the identity of these arrays. */
 const runSample: readonly string[] = ['checks', 'run'];
@@ -37,6 +43,9 @@ export interface IntervalCheckDeps {
   readonly thresholds: Thresholds;
   /** The status from before the agent restarted. */
   readonly restoredStatus?: CheckStatus | undefined;
+  /** The status before the first result. */
+  readonly initialStatus?: CheckStatus | undefined;
+  readonly earlyRuns?: EarlyRunOptions | undefined;
   /** The check does not run while its container is paused, and runs as soon as the pause ends. */
   readonly pause?: PauseState | undefined;
   /** Returns a promise that the first run and the quick retries wait for, or undefined if they need not wait. */
@@ -46,7 +55,7 @@ export interface IntervalCheckDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  readonly onStatus: (status: CheckStatus, output: string) => void;
+  readonly onStatus: Report;
 }
 
 export class IntervalCheck {
@@ -55,12 +64,15 @@ export class IntervalCheck {
   readonly #stopWatchingPause: (() => void) | undefined;
   /** Undefined during the wait for the container's start. */
   #timer: Timer | undefined;
+  #earlyRuns: EarlyRuns | undefined;
   #running: Promise<void> = Promise.resolve();
   #isRunning = false;
   #hasResumedDuringRun = false;
   #passed = false;
   #isSlow = false;
   #status: CheckStatus | undefined;
+  /** The monotonic time since which every run has been blocked, in ms. */
+  #blockedSinceMs: number | undefined;
 
   constructor(options: IntervalCheckDeps) {
     this.#options = options;
@@ -69,6 +81,9 @@ export class IntervalCheck {
     const waiting = options.waitForStart?.(this.#abort.signal);
     if (waiting === undefined) this.#scheduleFirstRun();
     else void waiting.then(() => this.#scheduleFirstRun());
+    this.#earlyRuns =
+      options.earlyRuns &&
+      new EarlyRuns(options.clock, options.earlyRuns, (interruption) => this.#runEarly(interruption));
   }
 
   /** Aborts the current run and resolves when it has been cleaned up. */
@@ -76,7 +91,7 @@ export class IntervalCheck {
     this.#stopWatchingPause?.();
     this.#timer?.cancel();
     this.#abort.abort(new Error('the check was removed'));
-    await this.#running;
+    await Promise.all([this.#earlyRuns?.end(), this.#running]);
     this.#options.runner.close?.();
   }
 
@@ -87,6 +102,7 @@ export class IntervalCheck {
   }
 
   #resume(): void {
+    this.#blockedSinceMs = undefined;
     this.#hasResumedDuringRun = this.#isRunning;
     if (this.#isRunning || this.#timer === undefined) return;
     this.#timer.cancel();
@@ -100,25 +116,40 @@ export class IntervalCheck {
   }
 
   async #runAndReschedule(): Promise<void> {
-    const { schedule, clock, logger, checkId } = this.#options;
+    const { schedule, clock } = this.#options;
     const dueMs = clock.monotonicMs();
     this.#isRunning = true;
-    try {
-      await this.#run();
-    } catch (error) {
-      logger.error('Failed to run a check', { check: checkId, error });
-    }
+    // Runs never overlap. An early run that is still in progress takes the place of this one if it passes.
+    const hasJustPassed = this.#earlyRuns !== undefined && (await this.#earlyRuns.end());
+    this.#earlyRuns = undefined;
+    if (!hasJustPassed) await this.#run(this.#abort.signal, (result) => this.#report(result));
     this.#isRunning = false;
     if (this.#abort.signal.aborted) return;
     if (this.#hasResumedDuringRun) return this.#resume();
     const nowMs = clock.monotonicMs();
-    this.#timer = this.#schedule(schedule.next({ passed: this.#passed, tookMs: nowMs - dueMs }, nowMs));
+    const delayMs = schedule.next({ passed: this.#passed, tookMs: nowMs - dueMs }, nowMs);
+    this.#timer = this.#schedule(this.#blockedSinceMs === undefined ? delayMs : Math.min(delayMs, blockedRetryMs));
   }
 
-  async #run(): Promise<void> {
+  /** Many programs register before they listen, so a failure only supplies the output. Returns whether the run has passed. */
+  async #runEarly(signal = this.#abort.signal): Promise<boolean> {
+    await this.#run(signal, (result) => {
+      if (result.status === 'critical') this.#publish('critical', result.output, true);
+      else this.#report(result);
+    });
+    return this.#passed;
+  }
+
+  async #run(signal: AbortSignal, onResult: (result: CheckResult) => void): Promise<void> {
+    try {
+      await this.#runWithinLimits(signal, onResult);
+    } catch (error) {
+      this.#options.logger.error('Failed to run a check', { check: this.#options.checkId, error });
+    }
+  }
+
+  async #runWithinLimits(signal: AbortSignal, onResult: (result: CheckResult) => void): Promise<void> {
     const { checkId, runLimited, runner, timeoutMs, clock, logger, metrics, type } = this.#options;
-    const { signal } = this.#abort;
-    const onResult = (result: CheckResult): void => this.#report(result);
     let startMs = 0;
     const run = await runLimited(this.#isSlow, async () => {
       if (signal.aborted) return undefined;
@@ -132,18 +163,17 @@ export class IntervalCheck {
     this.#isSlow = clock.monotonicMs() - startMs >= slowRunMs;
     // The next run waits at most `cleanupWaitMsMax` for this run's cleanup. If the check was removed, there is no next
     // run, so the wait is unlimited. It cannot block the agent's shutdown, which has its own timeout.
-    if (!run.isFinished()) await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
+    if (!run.isFinished())
+      await (this.#abort.signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
     metrics.sample(runSample, clock.monotonicMs() - startMs, labelsOf(type));
   }
 
   #report(result: CheckResult): void {
-    const { thresholds, logger, checkId, onStatus, pause } = this.#options;
+    const { thresholds, logger, checkId, pause } = this.#options;
     // The pause may have caused the failure.
     if (result.status !== 'passing' && (this.#hasResumedDuringRun || pause?.isPaused() === true)) return;
-    if (result.isInconclusive === true && this.#status !== undefined && this.#status !== 'critical') {
-      onStatus(this.#status, `The check could not run and keeps its last status: ${result.output}`);
-      return;
-    }
+    if (result.isBlocked !== true) this.#blockedSinceMs = undefined;
+    if (result.isInconclusive === true) return this.#reportInconclusive(result);
     this.#passed = result.status !== 'critical';
     let { status } = result;
     if (result.bypassesThresholds !== true) {
@@ -162,6 +192,27 @@ export class IntervalCheck {
       if (decision.isWarning) status = 'warning';
     }
     this.#status = status;
-    onStatus(status, result.output);
+    this.#publish(status, result.output, false);
+  }
+
+  #reportInconclusive({ output, isBlocked = false }: CheckResult): void {
+    const { clock, initialStatus } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (isBlocked) this.#blockedSinceMs ??= nowMs;
+    if (nowMs - (this.#blockedSinceMs ?? nowMs) >= blockedMsMax) {
+      this.#status = 'critical';
+      return this.#publish('critical', `The check could not run for ${blockedMsMax / 60_000} minutes: ${output}`, true);
+    }
+    // An outage has no time limit, so it must not preserve a status that no run has confirmed.
+    const status = this.#status ?? (isBlocked ? initialStatus : undefined) ?? 'critical';
+    if (status !== 'critical')
+      return this.#publish(status, `The check could not run and keeps its last status: ${output}`, true);
+    this.#status = status;
+    this.#publish(status, output, true);
+  }
+
+  #publish(status: CheckStatus, output: string, isProvisional: boolean): void {
+    const { schedule, onStatus } = this.#options;
+    onStatus(status, output, schedule.isEager || this.#earlyRuns !== undefined, isProvisional);
   }
 }

@@ -4,16 +4,18 @@ import type { CheckStatus } from '../../base/model/index.ts';
 export interface CheckResult {
   readonly status: CheckStatus;
   readonly output: string;
-  /**
-   * Whether the result applies at once, regardless of the success and failure thresholds. Script timeouts and start
-   * failures set this.
-   */
+  /** Whether the result applies at once, regardless of the thresholds. A script that cannot start sets this. */
   readonly bypassesThresholds?: boolean;
   /**
    * Whether the run could not determine the target's health, for example because Docker is down. A check that has an
    * earlier result then keeps its status.
    */
   readonly isInconclusive?: boolean;
+  /**
+   * Whether an inconclusive run was blocked by an engine that responds to other requests. The container itself may be
+   * the cause, so the check keeps its status only for a limited time.
+   */
+  readonly isBlocked?: boolean;
 }
 
 export interface CheckRunner {
@@ -32,6 +34,8 @@ export interface CheckRunner {
    * has been cleaned up, and rejects only if `signal` aborts.
    */
   run(report: (result: CheckResult) => void, signal: AbortSignal): Promise<void>;
+  /** Returns the result of the current run if it has reported none by the end of its grace period. The default is a timeout. */
+  resultAtDeadline?(): CheckResult;
   /** Releases what the runner keeps between runs. */
   close?(): void;
 }

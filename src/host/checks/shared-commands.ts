@@ -4,7 +4,11 @@
  */
 import type { CheckStatus } from '../../base/model/index.ts';
 
-export type Report = (status: CheckStatus, output: string, isEarly: boolean) => void;
+/**
+ * @param isEarly Whether the checked program may still be starting.
+ * @param isProvisional Whether an early run has failed, or the check could not run.
+ */
+export type Report = (status: CheckStatus, output: string, isEarly: boolean, isProvisional?: boolean) => void;
 
 export interface StoppableCheck {
   /** Resolves when the current run has been cleaned up. */

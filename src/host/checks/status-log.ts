@@ -6,14 +6,15 @@ import type { CheckStatus } from '../../base/model/index.ts';
 const reasonLengthMax = 160;
 
 export class StatusLog {
+  /** The check's current ID, which a reload can change. */
+  checkId: string;
   readonly #logger: Logger;
-  readonly #checkId: string;
   #last: string | undefined;
 
   /** @param last the check's status before the agent restarted, or undefined for a new check. */
   constructor(logger: Logger, checkId: string, last: string | undefined) {
     this.#logger = logger;
-    this.#checkId = checkId;
+    this.checkId = checkId;
     this.#last = last;
   }
 
@@ -25,7 +26,7 @@ export class StatusLog {
     const before = this.#last;
     if (status === before || (isEarly && before === undefined && status === 'critical')) return;
     this.#last = status;
-    const check = { check: this.#checkId };
+    const check = { check: this.checkId };
     if (status === 'passing') this.#logger.info('Check is now passing', check);
     else this.#logger.warn(`Check is now ${status}`, { ...check, ...reasonOf(output) });
   }

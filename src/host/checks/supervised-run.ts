@@ -62,7 +62,7 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
   // The grace period begins when the agent notices the timeout, so that a stall of its process cannot use it up.
   let deadline = clock.after(timeoutMs, () => {
     deadline = startTimeout(clock, graceMs, () => {
-      report({ status: 'critical', output: timeoutOutput(timeoutMs, '') });
+      report(runner.resultAtDeadline?.() ?? { status: 'critical', output: timeoutOutput(timeoutMs, '') });
       end();
     });
   });

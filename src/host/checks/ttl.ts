@@ -1,8 +1,10 @@
 /**
  * A TTL check is updated externally and becomes critical if no update arrives within its TTL. Every update restarts the
- * timer, even after it has expired. Registering the same check again does not restart the timer.
+ * timer, even after it has expired. Registering the same check again does not restart the timer. A restored check
+ * gets its whole TTL, because its updates were lost while the agent was down.
  */
 import type { Clock, Timer } from '../../base/interfaces/index.ts';
+import { startTimeout } from '../../base/lib/index.ts';
 import type { CheckStatus } from '../../base/model/index.ts';
 import { limitNote } from './output-limit.ts';
 
@@ -18,16 +20,12 @@ export class TtlCheck {
   #lastOutput: string;
   #expiresAtMs = 0;
 
-  /**
-   * @param options.lastOutput the initial output, which the expiry message quotes.
-   * @param options.expiresAtWallMs the expiry of a restored check. If it is omitted or in the past, a full TTL starts.
-   */
+  /** @param options.lastOutput the initial output, which the expiry message quotes. */
   constructor(options: {
     readonly clock: Clock;
     readonly ttlMs: number;
     readonly outputBytesMax: number;
     readonly lastOutput: string;
-    readonly expiresAtWallMs?: number;
     readonly onStatus: (status: CheckStatus, output: string) => void;
   }) {
     this.#clock = options.clock;
@@ -35,9 +33,7 @@ export class TtlCheck {
     this.#outputBytesMax = options.outputBytesMax;
     this.#onStatus = options.onStatus;
     this.#lastOutput = options.lastOutput.startsWith(expired) ? '' : options.lastOutput;
-    const leftMs = options.expiresAtWallMs === undefined ? 0 : options.expiresAtWallMs - options.clock.wallMs();
-    // The remaining time is capped at the TTL, in case the wall clock has jumped backwards since the expiry was saved.
-    this.#arm(leftMs > 0 ? Math.min(leftMs, this.#ttlMs) : this.#ttlMs);
+    this.#arm();
   }
 
   /** The time at which the check expires, as wall-clock time in ms, so that it can be saved across a restart. */
@@ -48,7 +44,7 @@ export class TtlCheck {
   update(status: CheckStatus, output: string): void {
     this.#lastOutput = limitNote(output, this.#outputBytesMax);
     this.#timer?.cancel();
-    this.#arm(this.#ttlMs);
+    this.#arm();
     this.#onStatus(status, this.#lastOutput);
   }
 
@@ -56,9 +52,10 @@ export class TtlCheck {
     this.#timer?.cancel();
   }
 
-  #arm(delayMs: number): void {
-    this.#expiresAtMs = this.#clock.monotonicMs() + delayMs;
-    this.#timer = this.#clock.after(delayMs, () => {
+  #arm(): void {
+    this.#expiresAtMs = this.#clock.monotonicMs() + this.#ttlMs;
+    // After a stall of the agent, an update that has arrived in time may still be unread.
+    this.#timer = startTimeout(this.#clock, this.#ttlMs, () => {
       this.#onStatus('critical', this.#lastOutput === '' ? expired : `${expiredWithOutput}${this.#lastOutput}`);
     });
   }

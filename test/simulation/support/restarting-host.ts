@@ -109,7 +109,7 @@ export class RestartingHost {
       processRunner: { run: () => Promise.reject(new Error('no check runs a process')) },
       engines: [],
       aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
-      onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
+      onStatus: (...result) => registry.onCheckResult(...result),
     });
     const registry: Registry = new Registry({
       ...{ ...common, state, checks, antiEntropy: sync, persistence: new Persistence({ files, clock, logger }) },

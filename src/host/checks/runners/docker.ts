@@ -2,7 +2,8 @@
  * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
  * kills the command, and TLS endpoints work. platform/docker/exec/exec-api.ts produces error messages that match Consul's.
  *
- * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
+ * If the daemon is unreachable, or does not run the command in time, the container's health is unknown, so the run is
+ * inconclusive. Docker locks a container during `docker cp`, for example, while its program keeps working.
  */
 import {
   type Clock,
@@ -55,6 +56,9 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   let containerEngine: DockerEngine | undefined;
   let repeated: RepeatedCommand | undefined;
   let wasPaused = false;
+  /** Whether the current run's command has started and exceeded its timeout. Its kill can still fail or take long. */
+  let hasTimedOut = false;
+  const command = { argv, timeoutMs, outputBytesMax, onTimeout: (): void => void (hasTimedOut = true) };
 
   const close = (): void => {
     repeated?.close();
@@ -62,7 +66,6 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   };
 
   const runOn = (engine: DockerEngine, signal: AbortSignal): Promise<ExecResult> => {
-    const command = { argv, timeoutMs, outputBytesMax };
     if (residentShell?.isEnabled() === true)
       repeated ??= engine.repeatedCommand?.(containerId, command, residentShell.owner);
     else close();
@@ -93,11 +96,8 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
     }
   };
 
-  /**
-   * Returns the result of a run that has exceeded its timeout. It sends a version request to the daemon. If the daemon
-   * is unavailable or does not respond, the result is inconclusive. Otherwise the command has timed out.
-   */
-  const explainDelay = async (signal: AbortSignal): Promise<CheckResult> => {
+  /** Sends a version request, and returns an inconclusive result if the daemon is unavailable or does not respond. */
+  const findOutage = async (signal: AbortSignal): Promise<CheckResult | undefined> => {
     const probes = (containerEngine === undefined ? engines : [containerEngine]).map((engine) => {
       const timeout = (): Error => new Error(`the Docker daemon at ${engine.endpoint} does not respond`);
       return withTimeout(clock, probeTimeoutMs, timeout, signal, (probeSignal) => engine.version(probeSignal));
@@ -108,27 +108,33 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
       const hasResponded = error instanceof EngineError && !error.isOutage;
       if (!hasResponded) return { status: 'critical', output: messageOf(error), isInconclusive: true };
     }
-    return { status: 'critical', output: timeoutOutput(timeoutMs, '') };
+    return undefined;
   };
+
+  /** Returns the result of a run that a responding daemon has not completed. */
+  const unfinishedResult = (output: string): CheckResult =>
+    hasTimedOut
+      ? { status: 'critical', output: timeoutOutput(timeoutMs, '') }
+      : { status: 'critical', output, isInconclusive: true, isBlocked: true };
 
   return {
     graceMs: execStartMsMax + engineGraceMs,
+    resultAtDeadline: () => unfinishedResult('Docker has not run the command in time'),
     close,
     async run(report, signal) {
       if (engines.length === 0) {
         report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });
         return;
       }
-      let isOverdue = false;
+      hasTimedOut = false;
       const overdueTimer = clock.after(timeoutMs + engineGraceMs, () => {
-        isOverdue = true;
         // A daemon that responds may have started the command late, so the run continues.
-        void explainDelay(signal).then((result) => result.isInconclusive === true && report(result));
+        void findOutage(signal).then((outage) => outage && report(outage));
       });
       try {
         const result = await execute(signal);
-        // If only the requests for this container hang, the daemon has no outage.
-        report(isOverdue && result.isInconclusive === true && !wasPaused ? await explainDelay(signal) : result);
+        const isUnfinished = result.isInconclusive === true && !wasPaused && (await findOutage(signal)) === undefined;
+        report(isUnfinished ? unfinishedResult(result.output) : result);
       } finally {
         overdueTimer.cancel();
       }

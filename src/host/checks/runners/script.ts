@@ -24,7 +24,7 @@ export function scriptRunner(options: {
         onTimeout: (output) => {
           reported = true;
           const text = Buffer.from(output).toString('utf8');
-          report({ status: 'critical', output: timeoutOutput(timeoutMs, text), bypassesThresholds: true });
+          report({ status: 'critical', output: timeoutOutput(timeoutMs, text) });
         },
       });
       if (reported) return;

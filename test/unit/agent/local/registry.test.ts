@@ -1,103 +1,11 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { createAliasSource } from '../../../../src/agent/local/alias-source.ts';
-import { AntiEntropy } from '../../../../src/agent/local/anti-entropy.ts';
 import { serviceChecks, serviceRecord } from '../../../../src/agent/local/definition-conversion.ts';
-import { LocalState } from '../../../../src/agent/local/local-state.ts';
-import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { createLocalBackend } from '../../../../src/agent/local/registrator-backend.ts';
-import { Registry } from '../../../../src/agent/local/registry.ts';
-import { createChecks } from '../../../../src/host/checks/index.ts';
-import type { ProcessRunner } from '../../../../src/base/interfaces/index.ts';
-import type { NamedCaller } from '../../../../src/base/model/index.ts';
-import { createServer, MemoryLog } from '../../../../src/cluster/server/index.ts';
-import { StateStore } from '../../../../src/cluster/state/index.ts';
+import type { Registry } from '../../../../src/agent/local/registry.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
-import { silentLogger } from '../../../helpers/logger.ts';
-import { silentMetrics } from '../../../helpers/metrics.ts';
-import { nullProblems } from '../../../helpers/problems.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
-import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-
-const noProcesses: ProcessRunner = {
-  run: async () => ({ exitCode: 0, signal: null, output: new Uint8Array(), outputBytesTotal: 0, timedOut: false }),
-};
-const api = { token: '', replaceExistingChecks: false, origin: 'api' } as const;
-
-/** Builds a registry with a real single server on one virtual clock. */
-function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: false, fromFiles: true }) {
-  const random = new SeededRandom(3);
-  const store = new StateStore();
-  const log = new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics: silentMetrics });
-  const server = createServer({
-    datacenter: 'dc1',
-    nodeName: 'n1',
-    nodeId: '00000000-0000-4000-8000-000000000001',
-    address: '127.0.0.1',
-    serverPort: 8300,
-    version: '1.8.7',
-    clock,
-    random,
-    logger: silentLogger,
-    metrics: silentMetrics,
-    store,
-    log,
-  });
-  const holder: { sync?: () => void; registry?: Registry } = {};
-  const state = new LocalState({
-    clock,
-    random,
-    options: { checkUpdateIntervalMs: 0, discardCheckOutput: false },
-    onDirty: () => holder.sync?.(),
-  });
-  const caller: NamedCaller = server.caller;
-  const checks = createChecks({
-    clock,
-    random,
-    logger: silentLogger,
-    metrics: silentMetrics,
-    processRunner: noProcesses,
-    engines: [],
-    aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
-    onStatus: (id, status, output) => holder.registry?.onCheckResult(id, status, output),
-  });
-  const antiEntropy = new AntiEntropy({
-    problems: nullProblems,
-    state,
-    caller,
-    node: () => ({
-      ID: '00000000-0000-4000-8000-000000000001',
-      Node: 'n1',
-      Address: '127.0.0.1',
-      Datacenter: 'dc1',
-      TaggedAddresses: {},
-      Meta: {},
-    }),
-    clock,
-    random,
-    logger: silentLogger,
-    memberCount: () => 1,
-  });
-  holder.sync = () => antiEntropy.trigger();
-  antiEntropy.start();
-  const registry = new Registry({
-    state,
-    checks,
-    antiEntropy,
-    persistence: new Persistence({ files, clock, logger: silentLogger }),
-    clock,
-    logger: silentLogger,
-    options: {
-      nodeName: 'n1',
-      scripts,
-      sidecarPorts: { min: 21_000, max: 21_001 },
-    },
-  });
-  holder.registry = registry;
-  const catalog = async (service: string) =>
-    (await caller.call('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: service })).Nodes;
-  return { server, state, registry, catalog };
-}
+import { api, build } from './registry-with-server.ts';
 
 describe('the registry', () => {
   let clock: VirtualClock;

@@ -106,8 +106,20 @@ test('definitions whose fields have another order share their command', async ()
   expect([timeoutsMs.length, statuses.length]).toEqual([1, 2]);
 });
 
+test("a script's timeouts count towards failures_before_critical", async () => {
+  const { clock, checks, statuses, timeoutsMs } = setUp({ timedOut: true });
+  checks.add(
+    'c',
+    { scriptArgs: ['x'], failuresBeforeCritical: 3, intervalMs },
+    { status: 'passing', output: '', restored: true },
+  );
+  await clock.advanceUntil(() => statuses.length > 0, 3 * intervalMs);
+  expect([timeoutsMs.length, statuses]).toEqual([3, [expect.stringMatching(/^critical.*Timed out/)]]);
+});
+
 test.each<[CheckDefinition, Partial<ProcessResult>, string]>([
-  [{ scriptArgs: ['x'], failuresBeforeCritical: 3 }, { timedOut: true }, 'Timed out (30s)'],
+  [{ scriptArgs: ['x'] }, { timedOut: true }, 'Timed out (30s)'],
+  [{ scriptArgs: ['x'], failuresBeforeCritical: 3 }, { startError: 'not found' }, 'not found'],
   [{ osService: 'x' }, { timedOut: true }, 'timed out after 30000 ms'],
   [{ osService: 'x' }, { startError: 'not found' }, 'with systemctl: not found'],
 ])('the passing check %j is critical at once after %j', async (definition, result, text) => {

@@ -564,20 +564,13 @@ describe('a TTL check', () => {
     expect(statuses).toEqual(['t critical: 0123456789 ... (captured 10 of 16 bytes)']);
   });
 
-  test('a restored TTL check keeps its saved expiry time, or gets a full TTL if that time is implausible', () => {
-    checks.add('t', { ttlMs: 10_000 }, critical);
-    const expiresAt = checks.ttlExpiresAt('t')!;
-    expect(expiresAt).toBe(clock.wallMs() + 10_000);
-    clock.advanceSync(4000);
-    const restored = create();
-    restored.add('t', { ttlMs: 10_000 }, { status: 'passing', output: 'fine', ttlExpiresAtMs: expiresAt });
-    restored.add('far', { ttlMs: 10_000 }, { ...critical, ttlExpiresAtMs: expiresAt + 1e9 });
-    restored.add('past', { ttlMs: 10_000 }, { ...critical, ttlExpiresAtMs: expiresAt - 1e9 });
-    void checks.stop();
-    clock.advanceSync(6000);
+  test('a restored TTL check expires after its whole TTL, and quotes its saved output', () => {
+    checks.add('t', { ttlMs: 10_000 }, { status: 'passing', output: 'fine', restored: true });
+    expect(checks.ttlExpiresAt('t')).toBe(clock.wallMs() + 10_000);
+    clock.advanceSync(9_999);
+    expect(statuses).toEqual([]);
+    clock.advanceSync(1);
     expect(statuses).toEqual(['t critical: TTL expired (last output before timeout follows): fine']);
-    clock.advanceSync(4000);
-    expect(statuses.slice(1)).toEqual(['far critical: TTL expired', 'past critical: TTL expired']);
   });
 
   test('a TTL check is the only type that accepts updates', () => {

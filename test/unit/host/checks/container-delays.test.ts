@@ -78,8 +78,9 @@ test.each([
 
 test.each([
   ['starts the command late', () => exitWith(0), 'passing'],
-  ['responds to other requests only', () => Promise.reject(new EngineError('no response', undefined)), 'critical'],
-])('the result is conclusive if the engine %s', async (_, outcome, status) => {
+  ['responds to other requests only', () => Promise.reject(new EngineError('no response', undefined)), 'passing'],
+  ['refuses the exec late', () => Promise.reject(new EngineError('denied', 403)), 'critical'],
+])('only a refusal fails the check: the engine %s', async (_, outcome, status) => {
   const { clock, exec, statuses } = await setUp();
   exec.mockImplementation(() => sleep(clock, 20_000).then<ExecResult>(outcome));
   await clock.advanceUntil(() => statuses.length > 0, 2 * intervalMs);

@@ -9,6 +9,7 @@ import { httpRunner } from '../../../../src/host/checks/runners/http.ts';
 import { runProbe } from '../../../../src/host/checks/runners/network-probe.ts';
 import { scriptRunner } from '../../../../src/host/checks/runners/script.ts';
 import { superviseRun } from '../../../../src/host/checks/supervised-run.ts';
+import { TtlCheck } from '../../../../src/host/checks/ttl.ts';
 import { SystemProcessRunner } from '../../../../src/platform/process-runner.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
 import { recordingLogger } from '../../../helpers/components/checks.ts';
@@ -100,4 +101,20 @@ test('without a stall, a probe ends at its timeout', async () => {
   );
   await clock.advance(2 * timeoutMs);
   expect((await result).output).toBe(`timed out at ${timeoutMs}`);
+});
+
+test('a TTL check reads an update that has arrived during the stall before it expires', () => {
+  const clock = new StallingClock();
+  const statuses: string[] = [];
+  const check = new TtlCheck({
+    clock,
+    ttlMs: 10_000,
+    outputBytesMax: 100,
+    lastOutput: '',
+    onStatus: (status) => statuses.push(status),
+  });
+  clock.stall(60_000);
+  check.update('passing', '');
+  clock.stall(9_000);
+  expect(statuses).toEqual(['passing']);
 });

@@ -57,7 +57,7 @@ export async function agentOnHost(
     processRunner: { run: unused },
     engines: [engine],
     aliasSource: { local: unused, onLocalChange: unused, watchNode: unused },
-    onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
+    onStatus: (...result) => registry.onCheckResult(...result),
   });
   const registry: Registry = new Registry({
     ...common,
