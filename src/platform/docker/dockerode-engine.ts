@@ -10,7 +10,6 @@
  * evict a `die` event. Event filters do not help, because the engine applies them after buffering.
  * test/engine/client/engine-client.test.ts verifies this with 400 execs during a disconnect.
  */
-import { statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type Dockerode from 'dockerode';
@@ -38,6 +37,7 @@ import {
 } from '../../base/interfaces/index.ts';
 import { hostPort } from '../../base/lib/index.ts';
 import { negotiateApiVersion } from './api-version.ts';
+import { connectionErrorMessage } from './connection-errors.ts';
 import { type EngineEndpoint, remoteAddressOf } from './endpoint-resolution.ts';
 import { EventStreamParser } from './event-stream-parser.ts';
 import type { EngineRequest, EngineTransport } from './exec/exec-api.ts';
@@ -47,6 +47,7 @@ import { readLogs } from './logs.ts';
 import { ResidentCommand } from './exec/resident-shell/command.ts';
 import { ShellPool } from './exec/resident-shell/pool.ts';
 import { runHelperContainer } from './run-container.ts';
+import { statSocket } from './socket-file.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;
@@ -355,7 +356,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
         reason: endpoint.fallbackReason,
       });
     }
-    if (endpoint.kind === 'unix' && isMissing(endpoint.socketPath)) {
+    if (endpoint.kind === 'unix' && statSocket(endpoint.socketPath) === 'missing') {
       throw this.#toEngineError(Object.assign(new Error(`connect ENOENT ${endpoint.socketPath}`), { code: 'ENOENT' }));
     }
     const { default: Docker } = await import('dockerode');
@@ -446,67 +447,4 @@ function withoutDockerHost<T>(make: () => T): T {
 
 function describeRequest({ method, path }: RequestSummary): string {
   return `${method} ${path.split('?')[0]}`;
-}
-
-/** Describes a connection failure and how to fix it. */
-export function connectionErrorMessage(
-  endpoint: EngineEndpoint,
-  code: string | undefined,
-  message: string,
-  isInContainer: boolean,
-): string {
-  const { url } = endpoint;
-  if (endpoint.kind === 'unix') {
-    if (code === 'ENOENT') {
-      const mount = isInContainer ? " mount the socket's directory into this container," : '';
-      return `cannot connect to the Docker daemon at ${url}: the socket does not exist. Start Docker,${mount} or set DOCKER_HOST`;
-    }
-    if (code === 'EACCES' || code === 'EPERM') {
-      const hostFix = endpoint.socketPath.endsWith('/podman.sock')
-        ? "set SocketGroup= of podman.socket to a group of the agent's user"
-        : 'run "sudo usermod -aG docker $USER" and log in again';
-      const containerFix = `add the socket's group with "docker run --group-add ${groupOf(endpoint.socketPath)}"`;
-      return `permission denied at ${url}: ${isInContainer ? containerFix : hostFix}`;
-    }
-    if (code === 'ECONNREFUSED' && isUnlinked(endpoint.socketPath)) {
-      return `cannot connect to the Docker daemon at ${url}: the mounted socket file is stale, because the daemon has deleted it on the host. Restart this container. To avoid this, mount the socket's directory: -v /var/run:/host/run:ro -e DOCKER_HOST=unix:///host/run/docker.sock`;
-    }
-    if (code === 'ECONNREFUSED') {
-      return `cannot connect to the Docker daemon at ${url}: connection refused. Check that the daemon is running`;
-    }
-  } else if (code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH' || code === 'ETIMEDOUT') {
-    return `cannot connect to the Docker daemon at ${url}: ${message}. Check DOCKER_HOST and that the daemon listens on that address`;
-  } else if (
-    /certificate|TLS|SSL/i.test(message) ||
-    /^(ERR_TLS|ERR_SSL|UNABLE_TO|DEPTH_ZERO|SELF_SIGNED|CERT_)/.test(code ?? '')
-  ) {
-    return `the TLS connection to the Docker daemon at ${url} failed: ${message}. Check DOCKER_TLS_VERIFY and the files ca.pem, cert.pem and key.pem in DOCKER_CERT_PATH`;
-  }
-  return `the connection to the Docker daemon at ${url} failed: ${message}`;
-}
-
-/** Whether the path definitely does not exist. An inaccessible path may exist. */
-function isMissing(path: string): boolean {
-  try {
-    return statSync(path, { throwIfNoEntry: false }) === undefined;
-  } catch {
-    return false;
-  }
-}
-
-/** Returns whether the file was deleted on the host. A bind mount keeps such a file visible in the container. */
-function isUnlinked(path: string): boolean {
-  try {
-    return statSync(path).nlink === 0;
-  } catch {
-    return false;
-  }
-}
-
-function groupOf(path: string): string {
-  try {
-    return String(statSync(path).gid);
-  } catch {
-    return `$(stat -c %g ${path})`;
-  }
 }

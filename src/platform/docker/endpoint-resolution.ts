@@ -43,15 +43,17 @@ export const engineUrlDefault = `unix://${socketDefault}`;
 const hostDefault = 'localhost';
 const portPlain = 2375;
 const portTls = 2376;
+const namedPipeAdvice =
+  "npipe:// is not supported; use WSL with Docker Desktop's WSL integration, and run Portolan there";
 
 /**
  * @param url overrides DOCKER_HOST (a configuration key or flag).
  * @throws EngineError when the address cannot be used, or a certificate file cannot be read.
  */
-export function engineEndpoint(env: Env, url?: string): EngineEndpoint {
+export function engineEndpoint(env: Env, url?: string, platform = process.platform): EngineEndpoint {
   const given = (url || env['DOCKER_HOST'] || '').trim();
   if (given !== '') return endpointAt(given, (scheme) => tlsOfEnvironment(env, scheme));
-  let fallbackReason: string | undefined;
+  let fallbackReason = platform === 'win32' ? `Docker on Windows uses a named pipe: ${namedPipeAdvice}` : undefined;
   try {
     const context = selectedContext(env);
     if (context !== undefined) return endpointOfContext(env, context);
@@ -88,7 +90,8 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
   const scheme = match[1]!.toLowerCase();
   const rest = match[2]!;
   if (scheme === 'unix') return { kind: 'unix', url: given, socketPath: rest || socketDefault };
-  if (scheme === 'ssh' || scheme === 'npipe' || scheme === 'fd') {
+  if (scheme === 'npipe') throw new EngineError(`${given}: ${namedPipeAdvice}`, undefined);
+  if (scheme === 'ssh' || scheme === 'fd') {
     throw new EngineError(
       `${given}: ${scheme}:// is not supported; use unix:///path/docker.sock or tcp://host:port`,
       undefined,

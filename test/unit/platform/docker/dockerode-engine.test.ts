@@ -10,7 +10,6 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EngineError, type EngineEvent } from '../../../../src/base/interfaces/index.ts';
 import {
   subscribeGraceMs,
-  connectionErrorMessage,
   DockerodeEngine,
   engineRequestTimeoutMs,
 } from '../../../../src/platform/docker/dockerode-engine.ts';
@@ -286,9 +285,6 @@ describe('connection errors', () => {
       statusCode: undefined,
       message: expect.stringMatching(/the socket does not exist\. Start Docker, or set DOCKER_HOST$/),
     });
-    expect(connectionErrorMessage(engineEndpoint({ DOCKER_HOST: 'unix:///s' }), 'ENOENT', '', true)).toMatch(
-      /Start Docker, mount .* or set DOCKER_HOST$/,
-    );
   });
 
   test('connection errors point out that a socket without a listener may be stale', async () => {
@@ -302,24 +298,5 @@ describe('connection errors', () => {
       message: expect.stringContaining('connection refused'),
     });
     await expect(docker.info()).rejects.toBeInstanceOf(EngineError);
-  });
-
-  test('connection errors name the required group if permission is denied', () => {
-    const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
-    const advice = connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES', true);
-    expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+"$/);
-    expect(connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES', false)).toMatch(/sock: run "sudo usermod /);
-    const podman = engineEndpoint({ DOCKER_HOST: `unix://${dir}/podman.sock` });
-    expect(connectionErrorMessage(podman, 'EACCES', 'connect EACCES', false)).toContain(
-      'SocketGroup= of podman.socket',
-    );
-  });
-
-  test.each([
-    ['ECONNREFUSED', 'connect ECONNREFUSED', 'Check DOCKER_HOST'],
-    ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'Check DOCKER_TLS_VERIFY'],
-    ['EPIPE', 'write EPIPE', 'failed: write EPIPE'],
-  ])('the error code %s on a TCP connection produces the matching advice', (code, message, advice) => {
-    expect(connectionErrorMessage(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message, false)).toContain(advice);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { connectionErrorMessage } from '../../../../../src/platform/docker/dockerode-engine.ts';
+import { connectionErrorMessage } from '../../../../../src/platform/docker/connection-errors.ts';
 import {
   collectDoctorReport,
   decideAdvertise,
@@ -189,7 +189,7 @@ describe('doctor warnings', () => {
     ['ENOENT', true, /\. Start Docker, mount/],
     ['ECONNREFUSED', false, /\. Check that the daemon is running$/],
   ])('the fix of the engine error %s (in a container: %s) has its advice', async (code, isInside, advice) => {
-    const endpoint = { kind: 'unix', url: 'unix:///var/run/docker.sock', socketPath: '/var/run/docker.sock' } as const;
+    const endpoint = { kind: 'unix', url: 'unix:///var/run/docker.sock', socketPath: '/missing/docker.sock' } as const;
     const docker = failing(connectionErrorMessage(endpoint, code, code, isInside));
     const { warnings } = await collectDoctorReport(depsOf(inContainer, docker), doctorSettings);
     const { fix } = warnings.find(({ text }) => text === 'the Docker daemon is unavailable')!;
