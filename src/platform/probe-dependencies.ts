@@ -9,6 +9,7 @@ import type { Clock, DockerEngine, HttpClient } from '../base/interfaces/index.t
 import { redactUrl } from '../base/lib/index.ts';
 import { proxyAgentFor } from './net/egress-proxy.ts';
 import { listInterfaces } from './net/interfaces.ts';
+import { sourceAddressTo } from './net/kernel-routes.ts';
 import { systemTrust } from './net/system-roots.ts';
 
 /** The response size limit, in bytes. Metadata documents are small, and a page of cloud instances has a few 100 kB. */
@@ -21,6 +22,7 @@ export function createProbeDeps(clock: Clock, docker: DockerEngine | null): Prob
     docker,
     http: requestOverHttp,
     interfaces: listInterfaces,
+    sourceAddressTo,
     hostname,
     variables: process.env,
     readFile: (path) => readText(path).catch(() => undefined),

@@ -113,6 +113,8 @@ export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalA
   if (outsideBridge.length === 1)
     return choose(outsideBridge[0]!, `the only ${kind} address outside the Docker bridge`);
   if (preferred.length === 0 && usable.length === 1) return choose(usable[0]!, `the only IPv${family} address`);
+  const outbound = [...preferred, ...usable].find(({ name }) => name === facts.outboundInterface);
+  if (outbound !== undefined) return choose(outbound, 'it has the default route');
   const error =
     usable.length === 0
       ? `No ${kind} address found. Configure one with 'bind' and/or 'advertise'`

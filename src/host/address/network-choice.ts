@@ -83,7 +83,7 @@ export function chooseNetworkAlone(
   joinRoutes: readonly JoinRoute[],
 ): NetworkChoice {
   const choice = chooseNetwork(facts, bindAddr, {}, joinRoutes);
-  const { finding } = choice.preferred ?? interfaceAddress(facts, addressFamily(facts, bindAddr));
+  const { finding } = choice.preferred ?? unambiguousAddress(facts, addressFamily(facts, bindAddr));
   const isPrivateChoice = finding.state === 'found' && isPrivate(finding.value);
   const kept = network !== undefined && isPrivate(network.address) ? keptAddress(facts, bindAddr, network) : undefined;
   return isPrivateChoice || kept === undefined ? choice : prefer(kept, keepReason);
@@ -191,7 +191,12 @@ function isHostLocal(facts: EnvironmentFacts, address: string): boolean {
   );
 }
 
+/** The outbound interface is only a last resort, so it must not move an agent from a network that it has used. */
+function unambiguousAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddress {
+  return interfaceAddress({ ...facts, outboundInterface: undefined }, family);
+}
+
 function ordinaryChoice(facts: EnvironmentFacts, family: 4 | 6): HostNetwork | undefined {
-  const { finding } = interfaceAddress(facts, family);
+  const { finding } = unambiguousAddress(facts, family);
   return finding.state === 'found' ? hostNetworkOf(facts, finding.value) : undefined;
 }

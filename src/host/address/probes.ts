@@ -79,6 +79,8 @@ const metadataTimeoutMs = 700;
  * always times out, so every agent start waits this long.
  */
 const longMetadataTimeoutMs = 3_000;
+/** Addresses that are reserved for documentation, so a host has no specific route to them. Nothing is sent to them. */
+const outsideAddresses = ['203.0.113.1', '2001:db8::1'];
 
 /**
  * Collects the facts within `probesTotalMs`, unless `waitLonger` or `waitsForEngine` is set. Never rejects: a failed
@@ -104,10 +106,10 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   // The interface addresses are read before the bridges are detected. In the opposite order, a bridge created between
   // the two steps would have an address without being recognized as a bridge.
   const interfaces = deps.interfaces();
-  const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
+  const [container, interfaceNames, routes, hints] = await Promise.all([
     findContainer(deps, variables),
     deps.readFile('/proc/net/dev').then((text) => interfaceNamesOf(text ?? '')),
-    readDefaultInterface(deps),
+    readRoutes(deps, interfaces),
     cloudHints(deps.readFile, variables),
   ]);
   const notQueried = skipped('not needed to determine the address');
@@ -115,7 +117,7 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
     interfaces,
     interfaceNames,
     isolatedBridges: await findIsolatedBridges(deps, interfaceNames),
-    defaultInterface,
+    ...routes,
     variables,
     container,
     cloudHints: hints,
@@ -224,12 +226,25 @@ export function interfaceNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/^\s*([^\s:|]+):/gm)].map((match) => match[1]!);
 }
 
-/** Returns the interface of the IPv4 default route, or that of the IPv6 default route if there is none for IPv4. */
-async function readDefaultInterface(deps: ProbeDeps): Promise<string | null> {
-  return (
-    defaultRouteInterface((await deps.readFile('/proc/net/route')) ?? '') ??
-    defaultIpv6RouteInterface((await deps.readFile('/proc/net/ipv6_route')) ?? '')
-  );
+/**
+ * Finds the interface of the IPv4 default route, or that of the IPv6 default route if there is none for IPv4. Without
+ * `/proc`, as on macOS, the kernel is asked for the route to an outside address.
+ */
+async function readRoutes(
+  deps: ProbeDeps,
+  interfaces: EnvironmentFacts['interfaces'],
+): Promise<Pick<EnvironmentFacts, 'defaultInterface' | 'outboundInterface'>> {
+  const table = await deps.readFile('/proc/net/route');
+  const defaultInterface =
+    defaultRouteInterface(table ?? '') ??
+    defaultIpv6RouteInterface((await deps.readFile('/proc/net/ipv6_route')) ?? '');
+  if (table !== undefined) return { defaultInterface };
+  for (const destination of outsideAddresses) {
+    const source = await deps.sourceAddressTo?.(destination);
+    const outbound = interfaces.find(({ address }) => address === source);
+    if (outbound !== undefined) return { defaultInterface, outboundInterface: outbound.name };
+  }
+  return { defaultInterface };
 }
 
 async function probeDocker(

@@ -130,6 +130,11 @@ export interface EnvironmentFacts {
   readonly isolatedBridges: readonly string[];
   /** The interface of the IPv4 default route, or null if there is none. */
   readonly defaultInterface: string | null;
+  /**
+   * The interface that leads to the internet on a system without `/proc`. It is weaker evidence than `defaultInterface`,
+   * because a VPN can override the default route with narrower routes.
+   */
+  readonly outboundInterface?: string | undefined;
   /** The variables from `relevantVariables` that are set and not empty. */
   readonly variables: Readonly<Record<string, string>>;
   readonly container: ContainerFacts;

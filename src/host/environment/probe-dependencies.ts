@@ -26,6 +26,8 @@ export interface ProbeDeps {
   /** The container engine, or null if none is configured. */
   readonly docker: DockerEngine | null;
   readonly interfaces: () => readonly InterfaceAddress[];
+  /** Returns the local address of the route to an IP address, or undefined if there is no route. It sends nothing. */
+  readonly sourceAddressTo?: (destination: string) => Promise<string | undefined>;
   readonly hostname: () => string;
   /** The process environment. */
   readonly variables: Readonly<Record<string, string | undefined>>;

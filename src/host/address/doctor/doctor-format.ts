@@ -72,7 +72,7 @@ export function formatDoctor(
           .map(({ name, address, prefixLength }) => `${name} ${address}/${prefixLength}`)
           .join(', '),
       ],
-      ['Default route', facts.defaultInterface ?? 'none'],
+      ['Default route', facts.defaultInterface ?? facts.outboundInterface ?? 'none'],
       [
         'Docker daemon',
         findingText(
