@@ -1,7 +1,7 @@
 #!/bin/sh
-# An alternative entry point for an agent that needs capabilities, which Docker grants only to root. It switches to the
-# image's user, keeps NET_ADMIN, NET_RAW and NET_BIND_SERVICE if the container has them, and joins the group of the
-# Docker socket.
+# An alternative entry point for an agent that needs capabilities, which Docker grants only to root, or whose Docker
+# socket has an unknown group. It switches to the image's user, keeps NET_ADMIN, NET_RAW and NET_BIND_SERVICE if the
+# container has them, and joins the socket's group.
 set -eu
 
 effective=$(sed -n 's/^CapEff:[[:space:]]*//p' /proc/self/status)
@@ -22,7 +22,7 @@ for group in $(id -G); do
   [ "$group" = 0 ] || groups=$groups,$group
 done
 socket=${DOCKER_HOST:-unix:///var/run/docker.sock}
-[ ! -S "${socket#unix://}" ] || groups=$groups,$(stat -c %g "${socket#unix://}")
+[ ! -S "${socket#unix://}" ] || groups=$groups,$(stat -L -c %g "${socket#unix://}")
 
 as_user="/usr/bin/setpriv --reuid=8500 --regid=8500 --groups=$groups"
 

@@ -1,13 +1,13 @@
 # Adds gossip encryption, TLS and ACLs to the cluster in compose.yaml. Run these commands in this directory:
 #
-#   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
-#   echo COMPOSE_FILE=compose.yaml:secure.yaml >> .env
+#   export COMPOSE_FILE=compose.yaml:secure.yaml
 #   docker compose up -d --build --wait
 #   docker compose exec client portolan wait shop
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   export CONSUL_HTTP_TOKEN="$(docker compose run --rm -T init cat /secrets/admin.token)"
 #   docker compose exec -e CONSUL_HTTP_TOKEN client portolan operator raft list-peers
 #
+# Every shell that runs Compose here needs COMPOSE_FILE, unless you put it into .env.
 # Lookups need no token. `docker compose down -v` deletes the secrets together with the data.
 x-server: &server
   depends_on: &initialized { init: { condition: service_completed_successfully } }

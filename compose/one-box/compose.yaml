@@ -1,6 +1,5 @@
 # Runs one agent and two services on a single host. Run these commands in this directory:
 #
-#   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   docker compose up -d --build --wait
 #   docker compose exec portolan portolan wait shop
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
@@ -9,9 +8,8 @@
 # The web UI is at http://localhost:8500/ui/. Start your own containers with `--network one-box_box`,
 # so that the agent can check them.
 #
-# .env contains the group ID of the Docker socket. The agent does not run as root, and this group is its only privilege.
-# Access to the socket is equivalent to root access on the host. The agent uses the socket to list and inspect
-# containers and to run checks.
+# The agent does not run as root, but its access to the Docker socket is equivalent to root access on the host.
+# ../docker-socket.yaml describes the optional variables for that socket.
 #
 # A second copy needs its own project name, /24 subnet and API port. It registers only its own containers. Set these
 # variables in its shell, or in the .env of its own checkout:
@@ -30,7 +28,9 @@ services:
       options: { max-size: 20m, max-file: "5" }
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
+    extends: # Mounts the Docker socket.
+      file: ../docker-socket.yaml
+      service: socket${DOCKER_SOCKET_DIR:+-dir}${DOCKER_GID:+-gid}
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
@@ -49,9 +49,6 @@ services:
     command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
     healthcheck: { interval: 2s } # The services wait for the agent, so they are registered as soon as they start.
     volumes:
-      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
-      # DOCKER_SOCKET_DIR selects another directory. DOCKER_SOCKET mounts a single socket file instead.
-      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     ports:
       - "127.0.0.1:${EXAMPLE_PORT:-8500}:8500" # The API allows unauthenticated writes, so it is on loopback only.

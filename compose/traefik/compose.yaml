@@ -1,7 +1,6 @@
 # Runs Traefik with Portolan as its source of backends. The application keeps the labels that it would have for
 # Traefik's Docker provider. Run these commands in this directory:
 #
-#   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   docker compose up -d --build --wait
 #   curl -H 'Host: shop.test' localhost:8080
 #
@@ -23,7 +22,9 @@ services:
       options: { max-size: 20m, max-file: "5" }
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
+    extends: # Mounts the Docker socket.
+      file: ../docker-socket.yaml
+      service: socket${DOCKER_SOCKET_DIR:+-dir}${DOCKER_GID:+-gid}
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
@@ -41,9 +42,6 @@ services:
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
     healthcheck: { interval: 2s }
     volumes:
-      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
-      # DOCKER_SOCKET_DIR selects another directory. DOCKER_SOCKET mounts a single socket file instead.
-      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     ports:
       - "127.0.0.1:${EXAMPLE_PORT:-8500}:8500" # The API allows unauthenticated writes, so it is on loopback only.

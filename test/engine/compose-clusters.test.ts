@@ -63,7 +63,6 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
     beforeAll(async () => {
       environment = {
         DOCKER_SOCKET_DIR: build.socketDir,
-        DOCKER_GID: await build.socketGroup(),
         CONSUL_IMAGE: consulImage,
         COMPOSE_FILE: files,
       };
@@ -135,12 +134,10 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
       expect(await write).toContain(isSecure ? 'Permission denied' : 'Success');
     });
 
-    test('without DOCKER_GID, the error shows the command to run', async () => {
-      const unset = build.cli(['compose', 'config'], {
-        cwd: join(repository, 'compose', folder),
-        env: { DOCKER_GID: '' },
-      });
-      await expect(unset).rejects.toThrow('run: echo DOCKER_GID=$(stat -c %g /var/run/docker.sock) > .env');
+    test("a command in the client agent's container can write and read files in its data directory", async () => {
+      await waitForLeader();
+      await inside('client', 'portolan', 'snapshot', 'save', '/portolan/data/backup.snap');
+      expect(await inside('client', 'cat', '/portolan/data/node-id')).toMatch(/^[\da-f-]{36}$/);
     });
 
     test('the cluster has one leader, two followers and a client agent', async () => {

@@ -35,7 +35,7 @@ test.skipIf(skip)(
     }
 
     const page = await readFile(join(repository, 'docs/guides/compose-project.md'), 'utf8');
-    const file = /```yaml\n([^]*?)```/.exec(page)![1]!.replace('/var/run:', `${socketDir}:`);
+    const file = /```yaml\n([^]*?)```/.exec(page)![1]!.replace('/var/run/', `${socketDir}/`);
     const [start, separate] = commandBlocks(page);
     await engine.docker('tag', 'acme/one', 'nginx');
     for (const { name } of projects) {

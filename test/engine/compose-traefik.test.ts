@@ -43,7 +43,7 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
     if (skip) return;
     build = await BuildEngine.start({ agentImage: 'cached' });
     await importPrograms(build.engine, 'traefik:v3', { programs: [traefik.path], changes: ['ENTRYPOINT ["traefik"]'] });
-    environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup() };
+    environment = { DOCKER_SOCKET: build.socket };
     // The image is not built again, because compose.test.ts builds it from the same context.
     expect(JSON.parse(await compose('config', '--format=json'))).toMatchObject({
       services: { portolan: { build: { context: repository } } },

@@ -85,14 +85,6 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     expect(await inside('portolan', 'portolan', 'doctor', '-metadata=never')).toMatch(/^No problems found\./);
   });
 
-  test('without DOCKER_GID, the error shows the command to run', async () => {
-    const unset = build.cli(['compose', 'config'], {
-      cwd: join(repository, 'compose/one-box'),
-      env: { DOCKER_GID: '' },
-    });
-    await expect(unset).rejects.toThrow('run: echo DOCKER_GID=$(stat -c %g /var/run/docker.sock) > .env');
-  });
-
   test.each([
     ['shop', 8080, 'docker', 'the shop is open'],
     ['stock', 8081, 'ttl', '7 crates of oranges'],

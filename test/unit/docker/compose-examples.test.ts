@@ -1,7 +1,7 @@
 // Tests the variables of the Compose examples. The tests expand them with the shell, which has the same
 // syntax as Compose.
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
@@ -9,60 +9,78 @@ import { matchesTerm, parseSelectorTerm, splitSelector } from '../../../src/host
 
 const examples = join(import.meta.dirname, '../../../compose');
 
-interface ComposeFile {
-  readonly services: Readonly<Record<string, { environment?: Record<string, string>; volumes?: string[] }>>;
+interface Service {
+  readonly extends?: { readonly file: string; readonly service: string };
+  readonly environment?: Readonly<Record<string, string>>;
+  readonly volumes?: readonly (string | { source: string; target: string; read_only?: boolean })[];
+  readonly user?: string;
+  readonly group_add?: readonly string[];
 }
 
-/** `shop` and `stores` hold applications for a cluster, and have no agent of their own. */
-const directories = readdirSync(examples, { withFileTypes: true }).filter(
-  (entry) => entry.isDirectory() && !['shop', 'stores'].includes(entry.name),
-);
+const localExamples = ['cluster', 'consul-servers', 'one-box', 'traefik'];
+const readServices = (...path: string[]): Readonly<Record<string, Service>> =>
+  parse(readFileSync(join(examples, ...path), 'utf8'), { merge: true }).services;
 
-test.each(directories.map(({ name }) => name))(
+/** Returns the mount of the socket, and the user and groups with which the agent's container starts. */
+function socketAccessOf(example: string, env: Record<string, string>) {
+  const expand = (text: string): string =>
+    execFileSync('/bin/sh', ['-c', `echo "${text}"`], { env, encoding: 'utf8' }).trim();
+  const agent = Object.values(readServices(example, 'compose.yaml')).find(
+    ({ environment }) => environment?.['DOCKER_HOST'] === 'unix:///host/run/docker.sock',
+  )!;
+  const base = agent.extends ? readServices(example, agent.extends.file)[expand(agent.extends.service)]! : agent;
+  const volume = base.volumes![0]!;
+  const mount =
+    typeof volume === 'string' ? volume : `${volume.source}:${volume.target}:${volume.read_only ? 'ro' : 'rw'}`;
+  return { mount: expand(mount), user: base.user, groups: base.group_add?.map(expand) };
+}
+
+test.each([...localExamples, 'host'])(
   'compose/%s mounts the Docker socket from either DOCKER_SOCKET_DIR or DOCKER_SOCKET',
   (name) => {
-    const { services } = parse(readFileSync(join(examples, name, 'compose.yaml'), 'utf8')) as ComposeFile;
-    const agent = Object.values(services).find(({ environment }) => environment?.['DOCKER_HOST'] !== undefined);
-    expect(agent?.environment?.['DOCKER_HOST']).toBe('unix:///host/run/docker.sock');
-    const mountWith = (env: Record<string, string>): string =>
-      execFileSync('/bin/sh', ['-c', `echo "${agent!.volumes![0]}"`], { env, encoding: 'utf8' }).trim();
-    expect(mountWith({})).toBe('/var/run:/host/run:ro');
-    expect(mountWith({ DOCKER_SOCKET_DIR: '/run/user/1000' })).toBe('/run/user/1000:/host/run:ro');
-    expect(mountWith({ DOCKER_SOCKET: '/run/podman.sock' })).toBe('/run/podman.sock:/host/run/docker.sock:ro');
+    for (const DOCKER_GID of ['', '999']) {
+      const mountWith = (env: Record<string, string>): string => socketAccessOf(name, { ...env, DOCKER_GID }).mount;
+      expect(mountWith({ DOCKER_SOCKET_DIR: '/run/user/1000' })).toBe('/run/user/1000:/host/run:ro');
+      expect(mountWith({ DOCKER_SOCKET: '/run/podman.sock' })).toBe('/run/podman.sock:/host/run/docker.sock:ro');
+    }
   },
 );
 
-test.each(['cluster', 'consul-servers', 'one-box', 'traefik'])(
-  'a second copy of compose/%s shares no address, port or service with the first',
-  (name) => {
-    const text = readFileSync(join(examples, name, 'compose.yaml'), 'utf8');
-    const settings = /^# {3}export (COMPOSE_PROJECT_NAME=.*)/m.exec(text)![1]!.split(' ');
-    const copyWith = (env: Record<string, string>) => {
-      const script = `cat <<END\n${text.replaceAll(/(?:^| )#.*/gm, '').replaceAll(/`|\$\$/g, '')}\nEND`;
-      const expanded = execFileSync('/bin/sh', ['-c', script], {
-        env: { ...env, PATH: process.env['PATH'], DOCKER_GID: '1' },
-        encoding: 'utf8',
-      });
-      const { services } = parse(expanded) as { services: Record<string, { labels?: Record<string, unknown> }> };
-      const terms = splitSelector(/label_selector += "(.*)"/.exec(expanded)![1]!).map((term) =>
-        parseSelectorTerm(term)!,
-      );
-      return {
-        resources: expanded.match(/172\.30\.\d+|\b\d{4}(?=:\d+")/g)!,
-        selects: (labels: Record<string, string>) => terms.every((term) => matchesTerm(term, labels)),
-        containers: Object.values(services)
-          .filter(({ labels }) => labels !== undefined && !('SERVICE_IGNORE' in labels))
-          .map(({ labels }) => ({
-            'com.docker.compose.project': env['COMPOSE_PROJECT_NAME']!,
-            'further-copy': String(labels!['further-copy'] === true || ''),
-          })),
-      };
+test("compose/host mounts the socket's directory by default", () => {
+  expect(socketAccessOf('host', {}).mount).toBe('/var/run:/host/run:ro');
+});
+
+test.each(localExamples)('compose/%s mounts the socket file by default, and its directory with DOCKER_GID', (name) => {
+  expect(socketAccessOf(name, {})).toEqual({ mount: '/var/run/docker.sock:/host/run/docker.sock:ro', user: '0' });
+  expect(socketAccessOf(name, { DOCKER_GID: '999' })).toEqual({ mount: '/var/run:/host/run:ro', groups: ['999'] });
+});
+
+test.each(localExamples)('a second copy of compose/%s shares no address, port or service with the first', (name) => {
+  const text = readFileSync(join(examples, name, 'compose.yaml'), 'utf8');
+  const settings = /^# {3}export (COMPOSE_PROJECT_NAME=.*)/m.exec(text)![1]!.split(' ');
+  const copyWith = (env: Record<string, string>) => {
+    const script = `cat <<END\n${text.replaceAll(/(?:^| )#.*/gm, '').replaceAll(/`|\$\$/g, '')}\nEND`;
+    const expanded = execFileSync('/bin/sh', ['-c', script], {
+      env: { ...env, PATH: process.env['PATH'] },
+      encoding: 'utf8',
+    });
+    const { services } = parse(expanded) as { services: Record<string, { labels?: Record<string, unknown> }> };
+    const terms = splitSelector(/label_selector += "(.*)"/.exec(expanded)![1]!).map((term) => parseSelectorTerm(term)!);
+    return {
+      resources: expanded.match(/172\.30\.\d+|\b\d{4}(?=:\d+")/g)!,
+      selects: (labels: Record<string, string>) => terms.every((term) => matchesTerm(term, labels)),
+      containers: Object.values(services)
+        .filter(({ labels }) => labels !== undefined && !('SERVICE_IGNORE' in labels))
+        .map(({ labels }) => ({
+          'com.docker.compose.project': env['COMPOSE_PROJECT_NAME']!,
+          'further-copy': String(labels!['further-copy'] === true || ''),
+        })),
     };
-    const first = copyWith({ COMPOSE_PROJECT_NAME: name });
-    const second = copyWith(Object.fromEntries(settings.map((each) => each.split('='))));
-    expect(first.resources).toContain('8500');
-    expect(second.resources.filter((each) => first.resources.includes(each))).toEqual([]);
-    expect([...first.containers, ...second.containers, {}].filter(first.selects)).toEqual([...first.containers, {}]);
-    expect([...first.containers, ...second.containers].filter(second.selects)).toEqual(second.containers);
-  },
-);
+  };
+  const first = copyWith({ COMPOSE_PROJECT_NAME: name });
+  const second = copyWith(Object.fromEntries(settings.map((each) => each.split('='))));
+  expect(first.resources).toContain('8500');
+  expect(second.resources.filter((each) => first.resources.includes(each))).toEqual([]);
+  expect([...first.containers, ...second.containers, {}].filter(first.selects)).toEqual([...first.containers, {}]);
+  expect([...first.containers, ...second.containers].filter(second.selects)).toEqual(second.containers);
+});
