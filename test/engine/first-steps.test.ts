@@ -32,7 +32,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   const readme = commandBlocks(readPage('README.md'))
     .filter(({ mark }) => mark !== 'not run')
     .map(({ code }) => code.trim());
-  const start = commandsOf('README.md', 'Quick start')[0]!;
+  const start = commandsOf('README.md', 'Calls by name (Linux)')[0]!;
   const remove = readme.find((block) => block.includes('virtual-addresses remove'))!;
   const [startWithCompose, startWithRun] = commandsOf('docs/installation.md', 'Container image');
   let directory: string;
@@ -85,10 +85,6 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
       files: { 'www/index.html': 'the blog\n' },
       changes: ['EXPOSE 80', 'CMD ["httpd", "-f", "-h", "/www"]'],
     });
-    await importPrograms(machine, 'redis:7', {
-      programs: ['redis-server', 'redis-cli'],
-      changes: ['EXPOSE 6379', 'VOLUME /data', 'CMD ["redis-server"]'],
-    });
   }, timeout);
 
   afterAll(async () => {
@@ -106,10 +102,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await waitForOutput(lookUp('nginx'), (output) => output === machine.address);
     expect(Object.keys(JSON.parse(await machine.sh(request('v1/catalog/services'))))).toEqual(['consul', 'nginx']);
     await machine.docker('rm', '--force', 'later');
-    await pressCtrlC();
   }
 
-  async function followQuickStart(up: string, kill: string): Promise<void> {
+  async function followCallsByName(up: string, kill: string): Promise<void> {
     await inFirstTerminal(up);
     await waitForOutput('cat terminal', (output) => new Set(replicasIn(output)).size === 3);
     expect(await machine.sh(request('ui/'))).toContain('<title>');
@@ -142,11 +137,10 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   }
 
   async function followCommandCheck(block: string): Promise<void> {
-    await inClone(block);
-    await waitForOutput(lookUp('redis'), (output) => output === machine.address);
-    await machine.sh('docker exec redis redis-cli config set requirepass example');
-    await waitForOutput(request('v1/health/state/critical'), (output) => output.includes('NOAUTH'));
-    expect(await machine.sh(lookUp('redis'))).toBe('');
+    expect(linesOf(await inClone(block)).at(-1)).toBe(machine.address);
+    await machine.sh(/`(docker exec wiki .*?)`/.exec(readPage('README.md'))![1]!);
+    await waitForOutput(request('v1/health/state/critical'), (output) => output.includes('wiki'));
+    expect(await machine.sh(lookUp('wiki'))).toBe('');
   }
 
   async function expectOnlyReplicasToRespond(): Promise<void> {
@@ -156,8 +150,30 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(new Set(linesOf(responses))).toEqual(new Set(linesOf(replicas)));
   }
 
+  /** As with Docker Desktop, the socket has group 0, and /var/run/docker.sock is a link to another directory. */
+  async function withDesktopSocket(work: () => Promise<void>): Promise<void> {
+    await machine.sh(`
+      mkdir /run/desktop
+      mv /run/docker.sock /run/desktop
+      chgrp 0 /run/desktop/docker.sock
+      ln -s /run/desktop/docker.sock /run/docker.sock`);
+    try {
+      await work();
+    } finally {
+      await machine.sh('mv /run/desktop/docker.sock /run; rmdir /run/desktop');
+    }
+  }
+
+  async function expectUnprivilegedAgent(container: string): Promise<void> {
+    const status = await machine.docker('exec', container, 'cat', '/proc/1/status');
+    expect(status).toMatch(/^Uid:(\s+8500){4}$/m);
+    expect(status).toMatch(/^CapPrm:\s+0+$/m);
+  }
+
   async function followCluster(block: string): Promise<void> {
-    await inFirstTerminal(block);
+    const commands = linesOf(block);
+    const down = commands.pop()!;
+    expect(linesOf(await inClone(commands.join('\n'))).at(-1)).toBe('the shop is open');
     for (const service of ['shop', 'stock'])
       await waitForOutput(request(`v1/health/service/${service}?passing`), (output) => output.startsWith('[{'));
     const read = async (path: string): Promise<object> => JSON.parse(await machine.sh(request(`v1/${path}`)));
@@ -165,7 +181,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(Object.keys(await read('catalog/services'))).toEqual(['consul', 'shop', 'stock']);
     expect(await read('catalog/service/shop')).toHaveLength(1);
     expect(await read('health/state/critical')).toEqual([]);
-    await pressCtrlC();
+    expect(await read('health/checks/shop')).toMatchObject([{ Type: 'docker', Status: 'passing' }]);
+    await expectUnprivilegedAgent('cluster-client-1');
+    await inClone(down);
   }
 
   async function expectNoLeftovers(): Promise<void> {
@@ -178,19 +196,20 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     const blocks = [...readme];
     const next = (): string => blocks.shift()!;
     await followNpmStart(next());
-    await followQuickStart(next(), next());
     await followRegistration(next());
     await followCommandCheck(next());
+    await pressCtrlC();
+    await withDesktopSocket(() => followCluster(next()));
+    await expectNoLeftovers();
+    await followCallsByName(next(), next());
     await expectOnlyReplicasToRespond();
     await inClone(next());
     await waitForPrompt();
     await expectNoLeftovers();
-    await followCluster(next());
-    await expectNoLeftovers();
     expect(blocks).toEqual([]);
   });
 
-  test('the quick start says so if the agent cannot load its rules', async () => {
+  test('the example of calls by name says so if the agent cannot load its rules', async () => {
     onTestFinished(removeExamples, timeout);
     writeFileSync(join(directory, 'limited.yaml'), 'services: { portolan: { cap_add: !override [SETUID, SETGID] } }');
     await inFirstTerminal(start.replace(' up --build', ` -f ${directory}/limited.yaml up`));
