@@ -13,7 +13,7 @@ import {
   registratorOptions,
 } from '../host/registrator/index.ts';
 import type { LocalStateOptions } from './local/local-state.ts';
-import { readHttpsFiles, readTlsFiles } from './security/tls-files.ts';
+import { readHttpsFiles, readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
 /** The default limit of HTTP connections from loopback. It bounds the memory of their blocking queries. */
 const loopbackConnectionsMax = 2048;
@@ -40,6 +40,7 @@ function dnsHostOf({ addresses: { dns, bind }, registrator }: Config): string | 
 
 /**
  * @param uiDirectory the directory of the built-in web UI.
+ * @param certificates those of the HTTPS listener, if they have already been read.
  * @throws ConfigError if the certificates are unusable.
  */
 export function httpOptions(
@@ -47,6 +48,7 @@ export function httpOptions(
   uiDirectory: string,
   isInContainer = false,
   openFilesMax = Infinity,
+  certificates?: TlsFiles,
 ): HttpOptions {
   const { tls, ui } = config;
   return {
@@ -85,7 +87,7 @@ export function httpOptions(
     tls:
       config.ports.https > 0
         ? {
-            ...(readHttpsFiles(config) ?? readTlsFiles(config)),
+            ...(certificates ?? readHttpsFiles(config) ?? readTlsFiles(config)),
             // As in Consul, `auto_encrypt` adds the cluster's CAs. A listener with its own CA trusts only that one.
             trustsIssuer:
               tls.https === undefined || (tls.https.caFile === tls.caFile && tls.https.caPath === tls.caPath),

@@ -30,6 +30,7 @@ import { uiDirectory } from '../platform/ui-directory.ts';
 import { assembleApis } from './assembly/apis.ts';
 import { assembleCluster } from './assembly/cluster.ts';
 import { createContext } from './assembly/context.ts';
+import { copyKeyrings } from './assembly/copy-keyrings.ts';
 import { assembleLocal, type LocalComponents } from './assembly/local.ts';
 import { isSecondaryServer, apiListeners, httpOptions, logLevelOf } from './component-options.ts';
 import { logCrashes } from './crash-log.ts';
@@ -70,6 +71,12 @@ interface StartupConfig extends Pick<LoadedConfig, 'config' | 'warnings' | 'rest
 }
 
 type OnStarted = (role: { readonly isSecondary: boolean }) => void;
+
+interface Invocation {
+  readonly flags: AgentFlags;
+  readonly io: AgentIo;
+  readonly onStarted: OnStarted | undefined;
+}
 
 /**
  * Runs the agent until it exits.
@@ -112,18 +119,33 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
       if (path !== null) io.stdout.write(`${resolve(path)}\n`);
       return 0;
     }
+    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths, readSecret(), ecsTask);
+    return await runWithRestarts(loaded, new CurrentConfig(loaded, read), { flags: parsed.values, io, onStarted });
+  } catch (error) {
+    printError(`==> ${messageOf(error)}\n`);
+    const fix = startupErrorHint(error, loaded.config);
+    if (fix !== undefined) printError(`    ${fix}\n`);
+    return 1;
+  }
+}
+
+/**
+ * Runs the agent, and runs it again if it has abandoned its mounted data directory. That restart reads no source of the
+ * configuration, because a variable, a pipe or a file with a secret may be gone by then.
+ * @returns the exit code.
+ */
+async function runWithRestarts(loaded: StartupConfig, first: CurrentConfig, invocation: Invocation): Promise<number> {
+  let settings = first;
+  let abandoned: { readonly path: string; readonly newServers: readonly string[] } | undefined;
+  for (;;) {
     // The data directory is locked before the logger is created, because the log file can be in that directory.
     const directory = await acquireDataDirectory(loaded.config, loaded.image);
     const { path, lock } = directory;
-    let flags: AgentFlags = parsed.values;
-    if (path !== null && path !== loaded.config.dataDir) {
-      flags = { ...flags, 'data-dir': path };
-      loaded = readAtStart(io.env, flags, paths, readSecret(), ecsTask);
-    }
-    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(flags, paths, readSecret(), ecsTask);
-    loaded = { ...loaded, directory };
-    if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
-    const agent = new RunningAgent(loaded, read, flags, io, onStarted);
+    if (abandoned !== undefined && abandoned.path !== path) await copyKeyrings(abandoned.path, path!);
+    // The others may have joined this server, which then has no join address of its own.
+    settings = settings.forStart(path, abandoned?.newServers ?? []);
+    const warnings = lock?.warning === undefined ? loaded.warnings : [...loaded.warnings, lock.warning];
+    const agent = new RunningAgent({ ...loaded, warnings, directory }, settings, invocation);
     const code = await agent.run();
     const { newServers } = agent;
     if (newServers !== undefined) recordAbandonment(path!);
@@ -131,13 +153,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     // directory, so the lock is held until the process ends.
     lock?.release();
     if (newServers === undefined) return code;
-    // The others may have joined this server, which then has no join address of its own.
-    return await runAgent([...argv, ...newServers.map((address) => `-retry-join=${address}`)], io, onStarted);
-  } catch (error) {
-    printError(`==> ${messageOf(error)}\n`);
-    const fix = startupErrorHint(error, loaded.config);
-    if (fix !== undefined) printError(`    ${fix}\n`);
-    return 1;
+    abandoned = { path: path!, newServers };
   }
 }
 
@@ -169,20 +185,14 @@ class RunningAgent {
   readonly #lifecycle: AgentLifecycle;
   #newServers: readonly string[] | undefined;
 
-  constructor(
-    loaded: StartupConfig,
-    read: () => Iterator<void, LoadedConfig>,
-    flags: AgentFlags,
-    io: AgentIo,
-    onStarted?: OnStarted,
-  ) {
+  constructor(loaded: StartupConfig, settings: CurrentConfig, { flags, io, onStarted }: Invocation) {
     this.#io = io;
     this.#onStarted = onStarted;
     this.#examplePath = flags['example-service'] ?? '';
-    this.#settings = new CurrentConfig(loaded, read);
+    this.#settings = settings;
     this.#warnings = loaded.warnings;
     this.#directory = loaded.directory;
-    const { log } = loaded.config;
+    const { log } = settings.config;
     this.#log = createLogger({
       level: logLevelOf(log.level),
       json: log.json,

@@ -3,6 +3,8 @@ import {
   changedSettings,
   type Config,
   ConfigError,
+  deepFreeze,
+  effectiveConfig,
   type LoadedConfig,
   logLevelProblem,
   withLocation,
@@ -11,10 +13,18 @@ import type { Clock } from '../base/interfaces/index.ts';
 import { runSliced } from '../base/lib/index.ts';
 import { readHttpsFiles, readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
-/** A configuration that a reload has read but not yet applied. */
-export interface PendingConfig extends LoadedConfig {
+interface Certificates {
   readonly tlsFiles: TlsFiles;
   readonly httpsFiles: TlsFiles | undefined;
+}
+
+/** @throws ConfigError */
+function readCertificates(config: Config): Certificates {
+  return { tlsFiles: readTlsFiles(config), httpsFiles: readHttpsFiles(config) };
+}
+
+/** A configuration that a reload has read but not yet applied. */
+export interface PendingConfig extends LoadedConfig, Certificates {
   /** The keys of the settings that differ from the running ones and that only a restart applies. */
   readonly needsRestart: readonly string[];
 }
@@ -41,15 +51,32 @@ export class CurrentConfig {
 
   /**
    * @param read reads all configuration sources again, in time slices.
+   * @param certificates those that have already been read for `first`.
    * @throws ConfigError if the certificates are unusable.
    */
-  constructor(first: Pick<LoadedConfig, 'config' | 'restartSettings'>, read: () => Iterator<void, LoadedConfig>) {
+  constructor(
+    first: Pick<LoadedConfig, 'config' | 'restartSettings'>,
+    read: () => Iterator<void, LoadedConfig>,
+    certificates: Certificates = readCertificates(first.config),
+  ) {
     this.startupConfig = first.config;
     this.#read = read;
     this.#startupSettings = first.restartSettings;
     this.#config = first.config;
-    this.#tlsFiles = readTlsFiles(first.config);
-    this.#httpsFiles = readHttpsFiles(first.config);
+    this.#tlsFiles = certificates.tlsFiles;
+    this.#httpsFiles = certificates.httpsFiles;
+  }
+
+  /**
+   * Returns the settings in effect as those of a start in the selected data directory, without reading any source.
+   * @param servers are added to `retry_join`.
+   */
+  forStart(dataDir: string | null, servers: readonly string[]): CurrentConfig {
+    const effective =
+      this.#config === this.startupConfig ? this.#config : effectiveConfig(this.startupConfig, this.#config);
+    const retry = [...effective.join.retry, ...servers.filter((server) => !effective.join.retry.includes(server))];
+    const config = deepFreeze({ ...effective, dataDir, join: { ...effective.join, retry } });
+    return new CurrentConfig({ config, restartSettings: this.#startupSettings }, this.#read, this);
   }
 
   get config(): Config {
@@ -80,8 +107,9 @@ export class CurrentConfig {
     ].sort();
     return {
       ...loaded,
-      tlsFiles: readTlsFiles(loaded.config),
-      httpsFiles: readHttpsFiles(loaded.config),
+      // The sources do not name a directory that the agent has selected by itself.
+      config: { ...loaded.config, dataDir: this.startupConfig.dataDir },
+      ...readCertificates(loaded.config),
       needsRestart,
     };
   }

@@ -129,7 +129,7 @@ function httpsListenerOf(https: ListenerSettings, conversions: Conversions): Non
   };
 }
 
-function deepFreeze<T>(value: T): T {
+export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   if (Array.isArray(value)) frozenList(value);
   else Object.freeze(value);

@@ -22,3 +22,4 @@ export { ConfigError } from './schema/types-and-merging.ts';
 export { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';
 export { fieldOf, isTrue } from './unsupported.ts';
 export { unsupportedUpstreamKeys } from './unsupported-service-keys.ts';
+export { deepFreeze } from './build.ts';
