@@ -75,7 +75,7 @@ function findApi(
   const hasUi = endpoint.isPage && (ui.enabled || ui.dir !== '');
   return {
     page: hasUi ? `${endpoint.url}${ui.contentPath}` : undefined,
-    flag: endpoint.url === defaultCliAddress ? '' : ` -http-addr=${endpoint.url.replace(/^http:\/\//, '')}`,
+    flag: endpoint.url === defaultCliAddress ? '' : ` -http-addr=${shellQuote(endpoint.url.replace(/^http:\/\//, ''))}`,
   };
 }
 

@@ -25,7 +25,7 @@ test.each<[string, object, string[], string | undefined]>([
     'the IPv6 wildcard address and another UI path',
     { client_addr: '::', ui_content_path: 'look' },
     ['[::]:8500'],
-    'http://[::1]:8500/look/ or portolan ps -http-addr=[::1]:8500',
+    "http://[::1]:8500/look/ or portolan ps -http-addr='[::1]:8500'",
   ],
   [
     'only a Unix socket',
