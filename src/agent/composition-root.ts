@@ -12,7 +12,7 @@ import {
   parseFlags,
 } from '../base/config/index.ts';
 import { loopbackWarnings, sourceWarnings } from '../host/address/index.ts';
-import type { Clock, Logger } from '../base/interfaces/index.ts';
+import type { Clock, Logger, ProblemReporter } from '../base/interfaces/index.ts';
 import { compatibleVersion, messageOf, portolanVersion } from '../base/lib/index.ts';
 import type { ClusterReplacement, ServerStorage } from '../cluster/server/index.ts';
 import { containedClock } from '../platform/error-catching-clock.ts';
@@ -29,7 +29,7 @@ import { notifyReady } from '../platform/systemd-notify.ts';
 import { uiDirectory } from '../platform/ui-directory.ts';
 import { assembleApis } from './assembly/apis.ts';
 import { assembleCluster } from './assembly/cluster.ts';
-import { createContext } from './assembly/context.ts';
+import { type AgentContext, createContext } from './assembly/context.ts';
 import { copyKeyrings } from './assembly/copy-keyrings.ts';
 import { assembleLocal, type LocalComponents } from './assembly/local.ts';
 import { isSecondaryServer, apiListeners, httpOptions, logLevelOf } from './component-options.ts';
@@ -47,6 +47,7 @@ import { bannerLines } from './startup/banner.ts';
 import { type ImageLayout, readImageLayout } from './startup/data-directory/image-layout.ts';
 import { acquireDataDirectory, type DataDirectory } from './assembly/data-directory.ts';
 import { recordAbandonment, recordDisposablePeers } from './startup/data-directory/abandonment.ts';
+import { tooFewVolumesProblem } from './startup/data-directory/reasons.ts';
 import { selectDataDirectory } from './startup/data-directory/selection.ts';
 import { findEcsTaskNode } from './startup/ecs-task-node.ts';
 import { startupErrorHint } from './startup/error-hints.ts';
@@ -174,6 +175,7 @@ class RunningAgent {
   readonly #examplePath: string;
   readonly #warnings: readonly string[];
   readonly #directory: DataDirectory | undefined;
+  readonly #isInImage: boolean;
   readonly #settings: CurrentConfig;
   readonly #systemClock = new SystemClock();
   /** A clock that logs exceptions in timer callbacks. Only Raft and the logger use the system clock directly. */
@@ -192,6 +194,7 @@ class RunningAgent {
     this.#settings = settings;
     this.#warnings = loaded.warnings;
     this.#directory = loaded.directory;
+    this.#isInImage = loaded.image !== undefined;
     const { log } = settings.config;
     this.#log = createLogger({
       level: logLevelOf(log.level),
@@ -225,7 +228,7 @@ class RunningAgent {
       settings: this.#settings,
       logger: this.#logger,
       clock: this.#clock,
-      retriesStartJoin: loaded.image !== undefined,
+      retriesStartJoin: this.#isInImage,
       setLogLevel: (level) => this.#log.setLevel(level),
       httpOptions: (config) => httpOptions(config, uiDirectory, false, openFilesMax()),
       print,
@@ -266,7 +269,7 @@ class RunningAgent {
 
   /** Creates and connects all components without starting them. */
   async #assemble(): Promise<Components & { readonly nodeId: string }> {
-    const context = await createContext({
+    const context: AgentContext = await createContext({
       settings: this.#settings,
       env: this.#io.env,
       clock: this.#clock,
@@ -276,7 +279,7 @@ class RunningAgent {
       log: this.#log,
       logger: this.#logger,
       lifecycle: this.#lifecycle,
-      storage: this.#describeStorage(),
+      storage: this.#describeStorage(() => context.problems),
     });
     const { config, clock, logger, nodeId, addresses, telemetry } = context;
     const cluster = await assembleCluster(context, {
@@ -353,12 +356,15 @@ class RunningAgent {
     return components;
   }
 
-  #describeStorage(): ServerStorage {
+  #describeStorage(problems: () => ProblemReporter): ServerStorage {
     const { path, isDisposable, disposablePeers, mayBeAbandoned } = this.#directory ?? {};
+    const onVolumesCounted = (areTooFew: boolean): void =>
+      areTooFew ? problems().raise(tooFewVolumesProblem) : problems().clear(tooFewVolumesProblem.code);
     return {
       kind: isDisposable ? 'disposable' : 'lasting',
       disposablePeers: disposablePeers && { ids: disposablePeers, save: (ids) => recordDisposablePeers(path!, ids) },
       onClusterReplaced: mayBeAbandoned ? (replacement) => this.#abandonMount(replacement) : undefined,
+      onVolumesCounted: this.#isInImage && !this.#settings.config.devMode ? onVolumesCounted : undefined,
     };
   }
 

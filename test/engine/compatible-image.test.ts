@@ -1,11 +1,11 @@
 // Runs the kinds of Compose files that are written for the images of Consul and registrator.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
-import { BuildEngine, buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
 
 const noEngine = engineSkipReason({ own: true }) ?? (await buildSkipReason());
@@ -145,6 +145,109 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       }
       expect(await logOf('a')).toContain('The mount has the state of an earlier cluster');
       expect(await inside('a', 'grep -rl kept /consul/data/raft/log')).not.toBe('');
+    });
+
+    /** Waits until `doctor`, which must succeed, prints a command, and runs that command. */
+    async function pasteAdvice(pattern: RegExp): Promise<string> {
+      let report = '';
+      const read = async (): Promise<string> => (report = await inside('a', 'portolan doctor -metadata=never'));
+      await expect.poll(read, pollOptions).toMatch(pattern);
+      runCommandIn(report, pattern);
+      return report;
+    }
+
+    function runCommandIn(report: string, pattern: RegExp): void {
+      const command = pattern.exec(report)![0].replace('CONTAINER', 'test-a-1');
+      execFileSync('sh', ['-c', command], { cwd: folder, env: { ...process.env, DOCKER_HOST: build.engine.host } });
+    }
+
+    test('are warned, and get their key back and keep it by following the advice', async () => {
+      await up(firstWithVolume);
+      await putKey();
+      await expect.poll(() => inside('b', 'portolan doctor -metadata=never'), pollOptions).toContain('Too few servers');
+      await compose('down');
+      await up(firstWithVolume);
+      await pasteAdvice(/docker exec -u .*peers\.json'/);
+      await compose('down');
+      await up(firstWithVolume, '10.86.1.0/24');
+      await expectKey();
+      await expect.poll(() => request('status/peers'), pollOptions).toMatch(/^\[("10\.86\.1\.\d+:8300",?){3}\]$/);
+
+      const report = await pasteAdvice(/docker exec [^"]*snapshot save[^"]*/);
+      const withVolumes = {
+        a: { ...firstWithVolume.a, volumes: ['./new:/consul/data'] },
+        b: { ...joining, volumes: ['data-b:/consul/data'] },
+        c: { ...joining, volumes: ['data-c:/consul/data'] },
+      };
+      await compose('down');
+      await up(withVolumes);
+      await expectThreeVoters();
+      runCommandIn(report, /docker exec [^"]*snapshot restore[^"]*/);
+      await compose('down');
+      await up(withVolumes);
+      await expectKey();
+      expect(await logOf('a')).not.toContain('data_directory_unused');
+    });
+
+    describe('a server that restarts itself has the configuration of its first start, also after a reload', () => {
+      const portolan = (...args: string[]): Buffer =>
+        execFileSync(process.execPath, [join(repository, 'dist/portolan.js'), ...args], { cwd: folder });
+      const read = (name: string): string => readFileSync(join(folder, 'secrets', name), 'utf8').trim();
+      const meta = (name: string): string => JSON.stringify({ node_meta: { [name]: 'set' } });
+      const agent = `exec portolan-entrypoint agent -node=a -node-meta=flag:set -hcl '${meta('hcl')}' -config-file=/tmp/pipe.json`;
+      const prepare = `echo '${meta('file')}' >/consul/config/file.json; mkfifo /tmp/pipe.json; echo '${meta('pipe')}' >/tmp/pipe.json &`;
+
+      async function compareStarts(script: string): Promise<void> {
+        portolan('cluster', 'init', 'secrets');
+        const secret = read('server.secret');
+        const other = { image: 'portolan', command: 'agent -join=a', environment: { PORTOLAN_CLUSTER_SECRET: secret } };
+        const environment = { SECRET: secret, PORTOLAN_LOCAL_CONFIG: meta('variable') };
+        const command = ['bash', '-c', `${prepare} ${script}`.split('$').join('$$')];
+        const services = { a: { image: 'portolan', command, environment, volumes }, b: other, c: other };
+        const asAdmin = `-H 'X-Consul-Token: ${read('admin.token')}'`;
+        const settings = async (): Promise<object> => {
+          await expect.poll(() => request('kv/key', `${asAdmin} -XPUT`), pollOptions).toBe('true');
+          await expect(request('kv/key', '-XPUT')).rejects.toThrow('403');
+          const { DebugConfig } = JSON.parse(await request('agent/self', asAdmin)) as { DebugConfig: object };
+          const ofThisStart = /^(dataDir|nodeId|join\.retry|retryJoinLan)$|advertise/i;
+          return Object.fromEntries(Object.entries(DebugConfig).filter(([key]) => !ofThisStart.test(key)));
+        };
+        await up(services);
+        const first = await settings();
+        for (const name of ['flag', 'hcl', 'file', 'pipe', 'variable'])
+          expect(JSON.stringify(first)).toContain(`${name}":"set"`);
+        await expect.poll(() => inside('a', 'wc -l </consul/data/disposable-peers'), pollOptions).toBe('2');
+        await compose('down');
+
+        await compose('up', '-d', 'a');
+        await expect.poll(() => logOf('a'), pollOptions).toContain('agent running');
+        await inside('a', 'mv /consul/config/file.json /tmp');
+        await compose('up', '-d');
+        await expect.poll(() => logOf('a'), pollOptions).toContain('an earlier cluster');
+        expect(await settings()).toEqual(first);
+        await inside('a', 'mv /tmp/file.json /consul/config');
+        await request('agent/reload', `${asAdmin} -XPUT`);
+        expect(await settings()).toEqual(first);
+        expect(await logOf('a')).not.toMatch(/Gossip: false|only after a restart/);
+      }
+
+      test.each([
+        ['a variable', `PORTOLAN_CLUSTER_SECRET=$SECRET ${agent}`],
+        ['a file', `echo "$SECRET" >/tmp/secret; PORTOLAN_CLUSTER_SECRET_FILE=/tmp/secret ${agent}`],
+        ['a pipe', `${agent} -cluster-secret-file=<(echo "$SECRET")`],
+      ])('with the secret in %s', (_, script) => compareStarts(script));
+
+      test('with a gossip key that is only in its volume', async () => {
+        const encrypt = `-encrypt=${portolan('keygen').toString().trim()}`;
+        const other = { ...joining, command: `${joining.command} ${encrypt}` };
+        await up({ a: { ...firstWithVolume.a, command: `${command} ${encrypt}` }, b: other, c: other });
+        await expectThreeVoters();
+        await expect.poll(() => inside('a', 'wc -l </consul/data/disposable-peers'), pollOptions).toBe('2');
+        await compose('down');
+        await up({ a: firstWithVolume.a, b: other, c: other });
+        await putKey();
+        expect(await logOf('a')).toContain('an earlier cluster');
+      });
     });
 
     test('keep their key after a restart, and after the server with the volume is created again', async () => {

@@ -137,7 +137,10 @@ const kinds = {
   reload_failed: { title: 'Configuration reload failed', severity: 'warning', affectsCalls: 'none' },
   /** A template in a listen address returned nothing at start-up. The subject is the setting. */
   listen_address_missing: { title: 'Listen address is missing', severity: 'warning', affectsCalls: 'none' },
-  /** The agent's container has a mounted data directory that does not get its state. The subject is the directory. */
+  /**
+   * The agent's container has a mounted data directory that does not get its state. The subject is the directory. Without
+   * a subject, too few servers have such a directory.
+   */
   data_directory_unused: {
     title: 'Mounted data directory is not used',
     severity: 'warning',

@@ -34,6 +34,8 @@ export interface ServerStorage {
    * again without its stored state.
    */
   readonly onClusterReplaced?: ((replacement: ClusterReplacement) => void) | undefined;
+  /** Called periodically with whether some voters have lasting directories, but no majority. */
+  readonly onVolumesCounted?: ((areTooFew: boolean) => void) | undefined;
 }
 
 export interface ClusterReplacement {

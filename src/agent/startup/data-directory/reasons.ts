@@ -1,11 +1,27 @@
-/** The messages about a mounted data directory that the agent does not use. */
+/** The messages about a mounted data directory that the agent does not use, or that does not keep the data. */
 import type { ProblemReport } from '../../../base/interfaces/index.ts';
+import { shellQuote } from '../../../base/lib/index.ts';
 import { migrationAdvice } from './contents.ts';
 
 export type Reason = Pick<ProblemReport, 'cause' | 'remedy'>;
 
-const moveAdvice =
-  'To move the state, save a snapshot, remove the container ("docker compose down"), start it again, and restore the snapshot.';
+/** A restore replaces all state, and a former voter in a volume would wait for its lost peers, so the volumes must be new. */
+const snapshotSteps =
+  'stop all writes, run "docker exec CONTAINER portolan snapshot save - > backup.snap", and give every server a new, empty volume, even one that has a volume now. ' +
+  'Run "docker compose down" and "docker compose up -d", wait for a leader, and run "docker exec -i CONTAINER portolan snapshot restore - < backup.snap".';
+
+const moveAdvice = `To move a cluster's state, ${snapshotSteps} If a majority of the servers keeps running, restore nothing: remove only this container, create it with an empty volume, and repeat its registrations through the API.`;
+
+const recoverySteps =
+  'run "docker compose down" and "docker compose up -d" for all servers; "up --force-recreate" is not enough. ' +
+  'That discards the current data, so first export what you need of it, as with "portolan kv export". ' +
+  'Do not restore a snapshot of it, which would replace the recovered state.';
+
+/** The next container's address is unknown. A sole voter corrects its own address when it has become the leader. */
+function peersCommand(directory: string): string {
+  const peers = String.raw`[{\"id\":\"$(cat node-id)\",\"address\":\"127.0.0.1:8300\"}]`;
+  return `docker exec -u ${process.getuid?.()} -w ${shellQuote(directory)} CONTAINER sh -c 'echo "${peers}" > raft/peers.json'`;
+}
 
 export const reasons = {
   consulServer: {
@@ -22,7 +38,7 @@ export const reasons = {
   },
   overridden: (directory: string): Reason => ({
     cause: 'That directory takes precedence.',
-    remedy: `Remove the unused mount, or save a snapshot, start with -data-dir=${directory}, and restore the snapshot.`,
+    remedy: `Remove the unused mount, or save a snapshot, start with a new, empty volume there and -data-dir=${directory}, and restore the snapshot.`,
   }),
   notWritable: (): Reason => ({
     cause: `User ${process.getuid?.()} cannot write to the mount. The state is lost when the container is removed.`,
@@ -35,8 +51,12 @@ export const reasons = {
   abandoned: (directory: string): Reason => ({
     cause:
       'The mount has the state of an earlier cluster, whose other servers lost theirs with their containers. That state cannot elect a leader, and has been kept.',
-    remedy: `Give each server its own empty volume. To use that state instead, recover it with raft/peers.json, as ${directory}/raft/peers.info describes, and create the containers again.`,
+    remedy: `To return to that state, run the command at the end, and then ${recoverySteps} To keep the current data instead, ${snapshotSteps} The command is: ${peersCommand(directory)}`,
   }),
+  recoveryPending: {
+    cause: 'That directory already has state, so the file raft/peers.json in the mount has not been applied.',
+    remedy: `To recover the state in the mount, ${recoverySteps}`,
+  },
   otherNode: (directory: string, name: string): Reason => ({
     cause: `The mount belongs to ${name === '' ? 'another node' : `the node ${name}`}.`,
     remedy: `Give each agent its own volume. If this agent replaces that node, pass -data-dir=${directory}.`,
@@ -60,3 +80,12 @@ export function inMemoryProblem(directory: string): ProblemReport {
     remedy: 'To keep them, use the command: agent -server -bootstrap-expect=1 -ui -client=0.0.0.0',
   };
 }
+
+/** It has no code of its own, because `doctor` of an earlier release fails for a code that it does not know. */
+export const tooFewVolumesProblem = {
+  code: 'data_directory_unused',
+  title: 'Too few servers have their own volume',
+  cause:
+    'A server stores its state in a volume, but a majority of the voters must do so. The others lose their state with their containers, so after "docker compose down" the cluster starts without its data or elects no leader.',
+  remedy: `To keep the data, ${snapshotSteps}`,
+} as const satisfies ProblemReport;

@@ -33,9 +33,11 @@ export function selectDataDirectory(config: Config, image: ImageLayout | undefin
   return selection;
 }
 
-function reasonToKeepDefault({ mountinfo, defaultDirectory }: ImageLayout): Reason | undefined {
+function reasonToKeepDefault({ mountinfo, defaultDirectory, compatibleDirectory }: ImageLayout): Reason | undefined {
   if (mountOf(mountinfo, defaultDirectory)?.isAnonymous === false) return reasons.defaultIsMounted;
-  return hasState(defaultDirectory) ? reasons.defaultHasState : undefined;
+  if (!hasState(defaultDirectory)) return undefined;
+  if (isAbandoned(compatibleDirectory)) return reasons.abandoned(compatibleDirectory);
+  return existsSync(join(compatibleDirectory, 'raft/peers.json')) ? reasons.recoveryPending : reasons.defaultHasState;
 }
 
 function reasonToAvoidMount(config: Config, image: ImageLayout): Reason | undefined {

@@ -20,6 +20,8 @@ import type { ServerStatusOf } from './server-verifier.ts';
 
 /** The pause between two examinations, in ms. */
 const intervalMs = 1_000;
+/** The pause on a server that only warns, in ms. It is longer, because no decision depends on the result. */
+const warningIntervalMs = 5_000;
 /** The timeout of a request, in ms. It allows for a TLS handshake with a busy server. */
 const requestTimeoutMs = 3_000;
 /**
@@ -43,10 +45,10 @@ interface ReplacedClusterDeps {
 /** Calls the callbacks of `storage` in the background, until the signal aborts. */
 export function watchPeers(deps: ReplacedClusterDeps, signal: AbortSignal): void {
   const { nodeId, log, storage } = deps;
-  const { disposablePeers, onClusterReplaced } = storage;
-  if (disposablePeers === undefined) return;
-  const disposableIds = new Set(disposablePeers.ids);
-  void trackDisposablePeers(deps, disposableIds, () => disposablePeers.save([...disposableIds]), signal);
+  const { disposablePeers, onClusterReplaced, onVolumesCounted } = storage;
+  if (disposablePeers === undefined && onVolumesCounted === undefined) return;
+  const disposableIds = new Set(disposablePeers?.ids);
+  void trackDisposablePeers(deps, disposableIds, signal);
   // The other servers no longer try to bootstrap once they have seen this one's peers, so it must be able to do that.
   if (onClusterReplaced === undefined || deps.bootstrapExpect === 0) return;
   void awaitReplacements(deps, signal).then((servers) => {
@@ -66,10 +68,10 @@ export function watchPeers(deps: ReplacedClusterDeps, signal: AbortSignal): void
 async function trackDisposablePeers(
   deps: ReplacedClusterDeps,
   disposableIds: Set<string>,
-  save: () => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { nodeId, log, lan, clock } = deps;
+  const { nodeId, log, lan, clock, storage } = deps;
+  const pauseMs = storage.disposablePeers === undefined ? warningIntervalMs : intervalMs;
   let askedIds = new Set<string>();
   while (!signal.aborted) {
     const before = [...disposableIds].join();
@@ -84,9 +86,22 @@ async function trackDisposablePeers(
     }
     const currentIds = new Set([...askedIds, ...log.configuration.Servers.map(({ ID }) => ID)]);
     for (const id of disposableIds) if (!currentIds.has(id)) disposableIds.delete(id);
-    if (!signal.aborted && [...disposableIds].join() !== before) await save();
-    await sleep(clock, intervalMs, signal).catch(() => undefined);
+    if (!signal.aborted && [...disposableIds].join() !== before)
+      await storage.disposablePeers?.save([...disposableIds]);
+    storage.onVolumesCounted?.(hasTooFewVolumes(deps, askedIds, disposableIds));
+    await sleep(clock, pauseMs, signal).catch(() => undefined);
   }
+}
+
+/** A voter that has made no statement may have either kind of directory, so it causes no warning. */
+function hasTooFewVolumes(
+  { nodeId, log, storage }: ReplacedClusterDeps,
+  askedIds: ReadonlySet<string>,
+  disposableIds: ReadonlySet<string>,
+): boolean {
+  const voters = votersOf(log.configuration).map(({ ID }) => ID);
+  const remaining = voters.filter((id) => (id === nodeId ? storage.kind === 'lasting' : !disposableIds.has(id)));
+  return remaining.length <= voters.length / 2 && remaining.some((id) => id === nodeId || askedIds.has(id));
 }
 
 /** Returns the servers that have replaced the peers, or undefined as soon as the stored cluster responds or the signal aborts. */

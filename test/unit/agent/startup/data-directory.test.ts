@@ -180,6 +180,17 @@ describe('the state of a cluster that no longer exists', () => {
     expect(await start({ 'data-dir': mounted })).toMatchObject(usesMount());
   });
 
+  test('is named to a container that keeps its anonymous volume, which is never told to restore over it', async () => {
+    const image = container();
+    create(image.defaultDirectory, 'node-id');
+    const restarted = await start({}, image);
+    restarted.lock?.release();
+    expect(restarted).toMatchObject(usesDefault('an earlier cluster'));
+    create(mounted, 'raft/peers.json');
+    const { problems } = await start({}, image);
+    expect(problems).toMatchObject([{ remedy: expect.stringMatching(/docker compose down.*Do not restore/) }]);
+  });
+
   test.each<[string, () => void]>([
     ['a recovery file', () => create(mounted, 'raft/peers.json')],
     ['a write by an earlier release', () => writeFileSync(join(mounted, 'raft/log/segment'), 'entry')],

@@ -18,6 +18,9 @@ interface Scene {
   readonly members?: readonly Member[];
   /** What the other servers state in place of an empty log in a disposable directory. */
   readonly stats?: object;
+  /** The servers that state that they have a volume. */
+  readonly lasting?: readonly number[];
+  readonly storage?: Partial<ServerStorage>;
   readonly bootstrapExpect?: number;
   /** The servers that the directory has recorded as disposable. */
   readonly disposable?: readonly number[];
@@ -36,7 +39,8 @@ function start(scene: Scene) {
   }));
   const log = { configuration: { Servers }, leaderAddress: '' };
   const callServer = (async ({ name }: RpcServerAddress): Promise<object> => {
-    return { ID: lan.named(name)!.id, LastIndex: 0, Storage: 'disposable', ...stats };
+    const ID = lan.named(name)!.id;
+    return { ID, LastIndex: 0, Storage: scene.lasting?.map(idOf).includes(ID) ? 'lasting' : 'disposable', ...stats };
   }) as CallServer;
   const statusOf: ServerStatusOf = (id, address) =>
     (id === idOf(2) ? statusOfPeer : undefined) ?? statusFromGossip(lan)(id, address);
@@ -48,7 +52,12 @@ function start(scene: Scene) {
     if (replacement.arePeersLost) addresses = replacement.addresses;
   });
   const ids = (scene.disposable ?? voters.slice(1)).map(idOf);
-  const storage: ServerStorage = { kind: 'lasting', disposablePeers: { ids, save }, onClusterReplaced };
+  const storage: ServerStorage = {
+    kind: 'lasting',
+    disposablePeers: { ids, save },
+    onClusterReplaced,
+    ...scene.storage,
+  };
   const deps = { nodeId: idOf(1), log, lan, statusOf, callServer, clock, storage, bootstrapExpect };
   watchPeers({ ...deps, members: () => newServers }, stopping.signal);
   const replacementsAfter = async (ms: number): Promise<readonly string[] | undefined> => {
@@ -131,4 +140,21 @@ test('a server that has left the cluster is removed from the record', async () =
   const { replacementsAfter, save } = start({ members: [], disposable: [2, 3, 4] });
   await replacementsAfter(5_000);
   expect(save).toHaveBeenCalledExactlyOnceWith([idOf(2), idOf(3)]);
+});
+
+test.each<[string, boolean, Scene]>([
+  ['only this server has one', true, { lasting: [1] }],
+  ['only another server has one', true, { lasting: [2] }],
+  ['one of two voters has one', true, { lasting: [1], voters: [1, 2] }],
+  ['a majority has one', false, { lasting: [2, 3] }],
+  ['no server has one', false, { lasting: [] }],
+  ['the only voter has one', false, { lasting: [1], voters: [1] }],
+  ['the others make no statement', false, { lasting: [1], stats: { Storage: undefined } }],
+  ['only an absent server may have one', false, { lasting: [], members: [serverMember(2)] }],
+])('if %s, the warning about too few volumes is %s', async (_, warns, scene) => {
+  const onVolumesCounted = vi.fn<(areTooFew: boolean) => void>();
+  const kind = scene.lasting?.includes(1) ? 'lasting' : 'disposable';
+  const storage = { kind, disposablePeers: undefined, onVolumesCounted } as const;
+  await start({ members: [serverMember(2), serverMember(3)], storage, ...scene }).replacementsAfter(10_000);
+  expect(onVolumesCounted).toHaveBeenLastCalledWith(warns);
 });
