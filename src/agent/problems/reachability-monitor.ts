@@ -18,7 +18,7 @@ const roundsMax = 2;
 const spareProbeIntervals = 10;
 
 interface ReachabilityMonitorOptions {
-  readonly addresses: Pick<Addresses, 'facts' | 'advertise' | 'nodeAddress'>;
+  readonly addresses: Pick<Addresses, 'facts' | 'advertise' | 'nodeAddress' | 'hasMissedEngine'>;
   /** The advertised port of the LAN pool. */
   readonly gossipPort: number;
   readonly probeIntervalMs: number;
@@ -86,13 +86,16 @@ export class ReachabilityMonitor {
     if (name === undefined || isPublished) return problems.clear('address_unreachable');
     const cause = `The probes of ${name} do not reach this agent at ${hostPort(nodeAddress, gossipPort)}`;
     const publish = 'publish the gossip port for TCP and UDP';
+    const recreate = addresses.hasMissedEngine
+      ? 'Docker did not respond at the start, so restart the agent when it can reach Docker. Otherwise, recreate'
+      : 'Recreate';
     problems.raise({
       code: 'address_unreachable',
       cause: isContainerAddress
         ? `${cause}, which is an address inside its container network. Calls from other hosts to its services can fail, or reach a wrong container.`
         : `${cause}. Other hosts mark it as failed, and omit its services.`,
       remedy: isContainerAddress
-        ? `Recreate the agent's container with -advertise set to its host's address, and ${publish}. Alternatively, use --network host.`
+        ? `${recreate} the agent's container with -advertise set to its host's address, and ${publish}. Alternatively, use --network host.`
         : `Check that this is the host's address, ${publish}, and open it in the firewall. If the address has just changed, other hosts need a minute to accept it.`,
     });
   }

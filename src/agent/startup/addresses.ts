@@ -25,6 +25,7 @@ import {
 import type { EnvironmentFacts, ProbeDeps } from '../../host/environment/index.ts';
 import type { FileStore, Logger } from '../../base/interfaces/index.ts';
 import { isUnspecified } from '../../base/lib/index.ts';
+import { awaitEngine } from './await-engine.ts';
 import { awaitNetwork, type NetworkWaitDeps } from './await-network.ts';
 import { OtherMembers } from './other-members.ts';
 import { StoredNetwork } from './stored-network.ts';
@@ -33,6 +34,8 @@ export interface Addresses {
   readonly facts: EnvironmentFacts;
   readonly nodeAddress: string;
   readonly advertise: AdvertiseDecision;
+  /** Whether the agent advertises its container's address because it has waited for its engine without success. */
+  readonly hasMissedEngine?: boolean;
   /** The host's network on which the agent listens or advertises. It is undefined on loopback and on a container network. */
   readonly network: HostNetwork | undefined;
   /** Tells whether the agent must keep that network. */
@@ -80,7 +83,16 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
   const onChange = (): void => void stored.writeMembers(otherMembers.record);
   const otherMembers = new OtherMembers({ config, stored: members, clock: probes.clock, onChange });
   const { isAlone } = otherMembers;
-  const collect = (): Promise<EnvironmentFacts> => collectStartupFacts(probes, { ...options, needsPorts }, logger);
+  let hasMissedEngine = false;
+  const collect = async (): Promise<EnvironmentFacts> => {
+    const result = await awaitEngine(config, {
+      ...deps,
+      knownMembers: () => stored.readMemberAddresses(config),
+      collect: () => collectStartupFacts(probes, { ...options, needsPorts }, logger),
+    });
+    hasMissedEngine = result.hasTimedOut;
+    return result.facts;
+  };
   const { facts, preferred } = await awaitNetwork(config, { ...history, isAlone }, collect, deps);
   const advertise = decideAdvertise(facts, nodeSettings, preferred);
   if (advertise.address === null) throw new Error(advertise.error ?? 'no address to advertise');
@@ -106,7 +118,16 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
     lan: { ...ports, ...advertise.ports },
     wan: { ...ports, ...remappedPorts(facts, advertiseWan ?? advertise.address, ports) },
   };
-  return { facts, nodeAddress: advertise.address, advertise, network, otherMembers, advertisedPorts, hostAddress };
+  return {
+    facts,
+    nodeAddress: advertise.address,
+    advertise,
+    hasMissedEngine,
+    network,
+    otherMembers,
+    advertisedPorts,
+    hostAddress,
+  };
 }
 
 /**

@@ -47,7 +47,10 @@ export async function awaitNetwork(
 ): Promise<Pick<NetworkChoice, 'preferred'> & { readonly facts: EnvironmentFacts }> {
   let joinAddresses: Promise<readonly string[]> | undefined;
   const joinRoutes = async (): Promise<readonly JoinRoute[]> => {
-    const destinations = await (joinAddresses ??= resolveJoinEntries(config, deps));
+    const destinations = await (joinAddresses ??= resolveJoinEntries(
+      [...config.join.start, ...config.join.retry],
+      deps,
+    ));
     const sources = await Promise.all(destinations.map(deps.sourceAddressTo));
     return destinations.map((destination, index) => ({ destination, source: sources[index] ?? '' }));
   };
@@ -95,11 +98,11 @@ async function checkBindAddress(
 }
 
 /** Returns the IP addresses of the join entries. Cloud auto-join queries are omitted, because they can take long. */
-async function resolveJoinEntries(
-  { join }: Config,
-  { resolveHost, probes }: NetworkWaitDeps,
+export async function resolveJoinEntries(
+  entries: readonly string[],
+  { resolveHost, probes }: Pick<NetworkWaitDeps, 'resolveHost'> & { readonly probes: Pick<ProbeDeps, 'clock'> },
 ): Promise<readonly string[]> {
-  const hosts = [...join.start, ...join.retry]
+  const hosts = entries
     .filter((entry) => !entry.includes('='))
     .map((entry) => splitHostPort(entry)?.host ?? entry.replace(/^\[(.*)\]$/, '$1'));
   const addresses = hosts.map((host): readonly string[] => (ipFamily(host) === 0 ? [] : [host]));

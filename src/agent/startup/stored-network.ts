@@ -4,7 +4,7 @@
  */
 import type { Config } from '../../base/config/index.ts';
 import type { HostNetwork, NetworkHistory } from '../../host/address/index.ts';
-import { replaySnapshot, type SnapshotState } from '../../cluster/gossip/index.ts';
+import { replaySnapshot, type SnapshotState, wanName } from '../../cluster/gossip/index.ts';
 import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
 import { fieldsOf, ipFamily, isLoopback, splitServerAddress, StateFile } from '../../base/lib/index.ts';
 import type { MembersRecord } from './other-members.ts';
@@ -39,6 +39,17 @@ export class StoredNetwork {
       earlierAgent: lan && { address: splitServerAddress(lan.alive.get(nodeName) ?? '')?.host },
       members: stored?.members ?? { hasMembers: listsSeveralHosts(lan) || listsSeveralHosts(wan) },
     };
+  }
+
+  /** Returns the last addresses of the other members in the gossip snapshots. */
+  async readMemberAddresses({ nodeName, datacenter }: Config): Promise<readonly string[]> {
+    const ownNames = [nodeName, wanName(nodeName, datacenter)];
+    const snapshots = await Promise.all([this.#readSnapshot('local'), this.#readSnapshot('remote')]);
+    return snapshots
+      .filter(listsSeveralHosts)
+      .flatMap((snapshot) => [...(snapshot?.addresses ?? [])])
+      .filter(([name]) => !ownNames.includes(name))
+      .flatMap(([, address]) => splitServerAddress(address)?.host ?? []);
   }
 
   /**

@@ -43,7 +43,10 @@ export function containerIdFromMountinfo(mountinfo: string): string | undefined 
   for (const line of mountinfo.split('\n')) {
     const fields = line.split(' ');
     if (!['/etc/hostname', '/etc/hosts', '/etc/resolv.conf'].includes(fields[4] ?? '')) continue;
-    const id = /\/(?:overlay-)?containers\/([0-9a-f]{64})\//.exec(fields[3] ?? '')?.[1];
+    // The path is relative to its file system, which may start at any of the engine's directories.
+    const id = /\/([0-9a-f]{64})\/(?:userdata\/)?(?:hostname|hosts|resolv\.conf)(?:\/\/deleted)?$/.exec(
+      fields[3] ?? '',
+    )?.[1];
     if (id !== undefined) return id;
   }
   return undefined;

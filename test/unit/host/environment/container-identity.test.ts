@@ -40,6 +40,9 @@ describe('the container ID in the mount table', () => {
   test.each([
     ['Docker', mount(`/var/lib/docker/containers/${id}/hostname`, '/etc/hostname')],
     ['Docker with another data root', mount(`/data/d/containers/${id}/hosts`, '/etc/hosts')],
+    ['Docker with a file system for its containers', mount(`/${id}/hostname`, '/etc/hostname')],
+    ['Docker with its containers in a bind mount', mount(`/srv/logs/${id}/hosts`, '/etc/hosts')],
+    ['Podman with a file system for its containers', mount(`/${id}/userdata/hostname`, '/etc/hostname')],
     ['Podman', mount(`/containers/storage/overlay-containers/${id}/userdata/resolv.conf`, '/etc/resolv.conf')],
   ])('the container ID is found in the mount table of %s', (_title, text) =>
     expect(containerIdFromMountinfo(text)).toBe(id),

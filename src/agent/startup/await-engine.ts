@@ -1,0 +1,138 @@
+/**
+ * Delays the start of an agent on a bridge until its engine can tell it the address of its published gossip port. The
+ * advertised address never changes afterwards, and other hosts cannot reach that of the container.
+ */
+import type { Config } from '../../base/config/index.ts';
+import { type DockerEngine, EngineError, type Logger, type ProblemReport, sleep } from '../../base/interfaces/index.ts';
+import { fieldsOf, withTimeout } from '../../base/lib/index.ts';
+import { decideAdvertise, onOtherHosts } from '../../host/address/index.ts';
+import { type EnvironmentFacts, isBehindNat, type ProbeDeps } from '../../host/environment/index.ts';
+import { type NetworkWaitDeps, resolveJoinEntries } from './await-network.ts';
+
+/** The limit of the wait, in ms. Docker responds only when it has started all containers, which can take a minute. */
+const waitMsMax = 180_000;
+/** The pause after a failed request, in ms. */
+const retryDelayMs = 1000;
+/** The timeout of one request, in ms. A connection to a proxy that has been replaced may never end. */
+const requestTimeoutMs = 10_000;
+/** The time after which the wait is logged, in ms. A denial ends it sooner. */
+const reportDelayMs = 2000;
+/** The agent tries this socket even if it has no engine, so it counts as configured only if it is mounted. */
+const defaultSocket = '/var/run/docker.sock';
+
+export interface EngineWaitDeps extends Pick<NetworkWaitDeps, 'problems' | 'resolveHost' | 'startStandby'> {
+  readonly probes: Pick<ProbeDeps, 'clock' | 'docker' | 'fileExists' | 'readFile'>;
+  readonly logger: Logger;
+  /** Returns the addresses of the other members that the data directory lists. */
+  readonly knownMembers: () => Promise<readonly string[]>;
+  readonly collect: () => Promise<EnvironmentFacts>;
+}
+
+/** Returns the facts with which the agent starts, and whether it has waited for the engine without success. */
+export async function awaitEngine(
+  config: Config,
+  deps: EngineWaitDeps,
+): Promise<{ readonly facts: EnvironmentFacts; readonly hasTimedOut: boolean }> {
+  const { probes, problems, logger } = deps;
+  const { clock, docker: engine } = probes;
+  const deadlineMs = clock.monotonicMs() + waitMsMax;
+  const facts = await deps.collect();
+  const withoutWait = { facts, hasTimedOut: false };
+  if (engine === null || facts.docker.state !== 'absent') return withoutWait;
+  if (engine.endpoint === `unix://${defaultSocket}` && !(await probes.fileExists(defaultSocket))) return withoutWait;
+  if (!(await hasOnlyContainerAddress(config, facts, probes))) return withoutWait;
+  const member = await findOutsideMember(config, facts, deps);
+  if (member === undefined) return withoutWait;
+
+  problems.raise(waitingProblem(member, facts.docker.why));
+  const stopStandby = await deps.startStandby();
+  const timeout = new Error('the wait for the engine has ended');
+  try {
+    const poll = (signal: AbortSignal): Promise<EnvironmentFacts | undefined> =>
+      collectWhenAvailable(engine, deps, signal);
+    const remainingMs = Math.max(0, deadlineMs - clock.monotonicMs());
+    const current = await withTimeout(clock, remainingMs, () => timeout, undefined, poll);
+    return { facts: current ?? facts, hasTimedOut: false };
+  } catch (error) {
+    if (error !== timeout) throw error;
+    logger.warn("the Docker daemon has not responded, so the agent advertises its container's address", {
+      error: facts.docker.why,
+      fix: "restart the agent when it can reach Docker, or set -advertise to its host's address",
+    });
+    return { facts, hasTimedOut: true };
+  } finally {
+    await stopStandby();
+    problems.clear('address_missing');
+  }
+}
+
+async function hasOnlyContainerAddress(
+  { addresses: { advertise: advertiseAddr, bind: bindAddr }, ports }: Config,
+  facts: EnvironmentFacts,
+  { readFile }: EngineWaitDeps['probes'],
+): Promise<boolean> {
+  const { mode, source, address } = decideAdvertise(facts, { advertiseAddr, bindAddr, ports });
+  if (!isBehindNat(mode) || (address !== null && !source.startsWith('interface '))) return false;
+  // Without the engine, the network of a host that has no bridge can look like a container's. The interface of a
+  // container is linked to another one.
+  const name = facts.interfaces.find((each) => each.address === address)?.name ?? facts.defaultInterface;
+  const [index, link] = await Promise.all(
+    ['ifindex', 'iflink'].map((file) => readFile(`/sys/class/net/${name}/${file}`)),
+  );
+  return index === undefined || index !== link;
+}
+
+async function findOutsideMember(
+  { join }: Config,
+  facts: EnvironmentFacts,
+  deps: EngineWaitDeps,
+): Promise<string | undefined> {
+  const [known] = onOtherHosts(await deps.knownMembers(), facts);
+  const entries = [...join.start, ...join.retry, ...join.startWan, ...join.retryWan];
+  return known ?? onOtherHosts(await resolveJoinEntries(entries, deps), facts)[0];
+}
+
+/** Returns undefined if the engine denies access. */
+async function collectWhenAvailable(
+  engine: DockerEngine,
+  deps: EngineWaitDeps,
+  signal: AbortSignal,
+): Promise<EnvironmentFacts | undefined> {
+  const { clock } = deps.probes;
+  const timeout = (): Error => new Error(`no response within ${requestTimeoutMs} ms`);
+  const ask = (): Promise<'available' | 'unavailable' | 'denied'> =>
+    withTimeout(clock, requestTimeoutMs, timeout, signal, (signal) => engine.info(signal)).then(
+      () => 'available',
+      (error: unknown) => (isDenial(error) ? 'denied' : 'unavailable'),
+    );
+  for (;;) {
+    // Only the engine is polled, because a complete detection may also query a metadata service.
+    const state = await ask();
+    if (state === 'denied') return undefined;
+    if (state === 'available') {
+      const facts = await deps.collect();
+      if (facts.docker.state !== 'absent') return facts;
+      // A socket proxy that responds, but denies another request of the detection, will keep doing so.
+      if (facts.docker.silent !== true && (await ask()) !== 'unavailable') return facts;
+    }
+    await sleep(clock, retryDelayMs, signal);
+  }
+}
+
+/** Returns whether the engine is there and has refused the agent, which no wait changes. */
+function isDenial(error: unknown): boolean {
+  if (!(error instanceof EngineError)) return false;
+  const code = fieldsOf(error.cause)?.['code'];
+  return !error.isOutage || code === 'EACCES' || code === 'EPERM';
+}
+
+function waitingProblem(member: string, error: string): ProblemReport {
+  return {
+    code: 'address_missing',
+    title: 'The agent waits for the Docker daemon',
+    cause: `The agent knows only its container's address, and ${member} is outside the container's networks. It waits for up to ${waitMsMax / 1000} s to ask Docker for its host's address: ${error}.`,
+    remedy:
+      "Start Docker or its socket proxy, or correct DOCKER_HOST. To start without the wait, set -advertise to the host's address.",
+    graceMs: reportDelayMs,
+  };
+}
