@@ -37,6 +37,12 @@ export interface ContainerDnsOptions
      */
     isLocal(address: string): boolean | Promise<boolean>;
   };
+  /** The containers that had the port when a bind failed, and that still exist. */
+  readonly portHolders: {
+    namesAt(address: string, port: number): readonly string[];
+    /** It must not reject. */
+    refresh(address: string, port: number): Promise<void>;
+  };
   /** Is awaited before the socket at `address` is closed. It must not reject. */
   readonly beforeClose?: ((address: string) => Promise<void>) | undefined;
   /** Containers can use only the default, which is 53. */
@@ -52,6 +58,7 @@ export class ContainerDns {
   readonly #stop = new AbortController();
   #listening: { readonly server: DnsServer; readonly address: string; options: DnsOptions } | undefined;
   #probedAtMs = Number.NEGATIVE_INFINITY;
+  #loggedHolders = '';
   #running: Promise<void> | undefined;
 
   constructor(deps: ContainerDnsOptions) {
@@ -111,7 +118,7 @@ export class ContainerDns {
   }
 
   async #update(): Promise<void> {
-    const { gateway, problems, logger } = this.#deps;
+    const { gateway, problems, logger, portHolders } = this.#deps;
     // The server keeps listening while the bridge is missing, because Docker creates it again with the same address.
     const address = gateway();
     if (address === undefined) {
@@ -126,6 +133,12 @@ export class ContainerDns {
     const recursors =
       configured.recursors.length > 0 ? configured.recursors : await this.#resolvers.usable(address, unresponsive);
     const options = { ...configured, recursors };
+    const holders = this.#listening?.address === address ? [] : portHolders.namesAt(address, this.#port);
+    if (holders.length > 0) {
+      this.#reportHolders(address, holders);
+      void portHolders.refresh(address, this.#port);
+      return;
+    }
     try {
       if (this.#listening?.address !== address) {
         await this.#listen(address, options);
@@ -137,6 +150,8 @@ export class ContainerDns {
         this.#listening.options = options;
       }
     } catch (error) {
+      // The search is not awaited, because a slow engine must not delay the agent's start or stop.
+      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') void portHolders.refresh(address, this.#port);
       problems.raise({
         code,
         cause: `The agent cannot serve DNS on ${address}:${this.#port} (${messageOf(error)}).`,
@@ -146,6 +161,19 @@ export class ContainerDns {
     }
     if (recursors.some((recursor) => !unresponsive.includes(recursor))) problems.clear(code);
     else problems.raise(this.#describeMissingResolver(options, configured.recursors.length > 0));
+  }
+
+  #reportHolders(address: string, holders: readonly string[]): void {
+    const names = holders.join(' and ');
+    const cause = `The agent cannot serve DNS on ${address}:${this.#port}, because the container ${names} publishes that port. The agent leaves it free while that container is stopped, so that it can start again.`;
+    const remedy =
+      `To run both, recreate ${names} with the port on one address of the host, as in "-p ADDRESS:53:53/udp -p ADDRESS:53:53". ` +
+      'To give the port to the agent, remove that container, or restart the agent while the container is stopped. ' +
+      'To keep only that DNS server, run the agent without -container-dns.';
+    this.#deps.problems.raise({ code, cause, remedy });
+    // The problem was logged before its holder was known.
+    if (names !== this.#loggedHolders) this.#deps.logger.warn(cause, { fix: remedy });
+    this.#loggedHolders = names;
   }
 
   /** @param isConfigured whether the recursors come from the configuration instead of the host's files. */

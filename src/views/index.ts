@@ -56,6 +56,7 @@ export { failingContainers } from './failing-containers.ts';
 export { describeIncompleteReports } from './incomplete-reports.ts';
 export { readChangedReports } from './report-reader.ts';
 export { adviceOf, checkTypeName, firstLineOf, summarizeOutput } from './check-text.ts';
+export { dnsPortRemedy, lacksDnsPort } from './findings/dns-port-conflict.ts';
 export { absenceFindings } from './findings/absence-findings.ts';
 export { completeExitFindings, exitFindings, misconfigurationFinding } from './findings/container-findings.ts';
 export { criticalFirst, describeReportAge, type Finding, logsCommand, problemFinding } from './findings/finding.ts';

@@ -80,6 +80,32 @@ describe.skipIf(skipReason !== undefined)('mistakes with an agent on a bridge', 
     expect(await run(`${inside} ${doctor}`)).toMatch(/Only on loopback +HTTP port 8500[^]*code 0$/);
   });
 
+  test("an agent whose socket appears late advertises its host's address", async () => {
+    await machine.sh(`docker run -d --name portolan -p 10.0.0.14:8301:8301 -p 10.0.0.14:8301:8301/udp ${socket} \
+      -e DOCKER_HOST=unix:///tmp/late.sock portolan agent -retry-join=10.0.0.11`);
+    await waitFor(`${inside} ${doctor}`, /waits for the Docker daemon/);
+    await machine.sh('docker exec portolan ln -s /var/run/docker.sock /tmp/late.sock');
+    await waitFor(`${inside} members`, /10\.0\.0\.14:8301/);
+  });
+
+  test("the bridge's port 53 stays with a stopped container, and a conflict is named", async () => {
+    const runServer = (ports: string): Promise<string> =>
+      run(`docker run -d --name dns ${ports} busybox:1.36 sleep 600`);
+    await runServer('-p 53:53/udp -p 53:53');
+    await startAgent(`${socket} --network host --user 0`, '-container-dns -recursor=10.0.0.1');
+    await waitFor(`${inside} ${doctor}`, /the container dns publishes that port/);
+    // The agent tries to bind every two seconds.
+    expect(await run('docker stop -t 0 dns && sleep 5 && docker start dns')).toMatch(/code 0$/);
+
+    await machine.sh('docker rm -f dns');
+    await waitFor('docker logs portolan', /Started DNS server for containers/);
+    expect(await runServer('-p 53:53/udp -p 53:53')).toContain('address already in use');
+    await waitFor(`${inside} ${doctor}`, /dns cannot start, because it publishes port 53, which this agent uses/);
+    const [advised] = /-p ADDRESS[^"]*/.exec(await run(`${inside} ${doctor}`))!;
+    await machine.sh('docker rm dns');
+    expect(await runServer(advised.replaceAll('ADDRESS', '10.0.0.14'))).toMatch(/code 0$/);
+  });
+
   test('an agent that publishes no port gets no warning', async () => {
     await startAgent(socket);
     expect(await run(`${inside} ${doctor}`)).toMatch(/^No problems found\./);

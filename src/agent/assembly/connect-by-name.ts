@@ -40,6 +40,7 @@ export function assembleConnectByName(
         projectOf: (address) => host.projectOf(address),
         gateway: () => host.refresh().networks.gateway,
         networks: host.networks,
+        portHolders: host.portHolders,
         prepareFor: (client) => virtualAddresses?.prepareFor(client),
         beforeClose: async (gateway) => await virtualAddresses?.holdLookups(gateway),
         shortNames: virtualAddresses?.shortNames,

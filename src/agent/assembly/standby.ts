@@ -76,6 +76,7 @@ function createForwarder(context: StandbyContext): ContainerDns {
     readFile: probes.readFile,
     gateway: () => host.refresh().networks.gateway,
     networks: host.networks,
+    portHolders: host.portHolders,
     caller: { call: unavailable },
     projectOf: unavailable,
     shortNames: config.virtualAddresses.enabled ? { isKnown: () => false, addressOf: unavailable } : undefined,

@@ -114,7 +114,7 @@ export interface ContainerSummary {
   readonly State?: string;
   readonly Status?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Ports?: readonly { readonly PublicPort?: number }[] | null;
+  readonly Ports?: readonly { readonly IP?: string; readonly PublicPort?: number }[] | null;
   readonly HostConfig?: { readonly NetworkMode?: string };
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, EndpointSettings | null>> | null } | null;
 }

@@ -5,11 +5,13 @@ import {
   checkTypeName,
   completeExitFindings,
   count,
+  dnsPortRemedy,
   failingContainers,
   type Finding,
   formatFullList,
   hasNoResult,
   type HostRow,
+  lacksDnsPort,
   memoryFindings,
   shellQuote,
   sortChecks,
@@ -121,7 +123,18 @@ function containerFailures(host: Host, nowMs: number, replacements: readonly Hos
   for (const finding of completeExitFindings({ ...report, exits }, nowMs, hasSuccessor))
     if (finding.severity === 'critical' || failures.has(finding.container))
       failures.set(finding.container, findingFailure(finding));
+  for (const container of holdsDnsPort(host) ? host.containers.filter(lacksDnsPort) : [])
+    failures.set(container.name, {
+      cause: `The container ${container.name} cannot start, because it publishes port 53, which this agent uses on the default bridge for -container-dns.`,
+      remedy: dnsPortRemedy(container),
+    });
   return failures;
+}
+
+/** The same code also reports missing resolvers, which are likely while the host's DNS container is down. */
+function holdsDnsPort({ settings, problems }: Host): boolean {
+  const failure = problems.find(({ code }) => code === 'container_dns_failure');
+  return settings['containerDns'] === true && !/cannot serve DNS|no default bridge/.test(failure?.cause ?? '');
 }
 
 /** Returns the failures with the evidence of their containers. */

@@ -8,6 +8,7 @@ import type { InterfaceAddress } from '../../base/model/index.ts';
 import { type HostContainer, HostContainers } from './containers.ts';
 import { HostInterfaces, type HostInterfacesOptions } from './interfaces.ts';
 import { type ContainerBridge, HostNetworks, type HostNetworksOptions } from './networks.ts';
+import { PortHolders } from './port-holders.ts';
 import { type HostChange, Registrations } from './registrations.ts';
 
 const podmanProblem = {
@@ -45,6 +46,7 @@ export class HostModel {
   readonly networks: HostNetworks;
   readonly containers: HostContainers;
   readonly registrations: Registrations;
+  readonly portHolders: PortHolders;
   readonly #options: HostModelOptions;
   readonly #listeners: ((change: HostChange) => void)[] = [];
   #revision = 0;
@@ -69,6 +71,7 @@ export class HostModel {
       },
     });
     this.registrations = new Registrations(options.scannedEngines, this.containers, notify);
+    this.portHolders = new PortHolders(options);
   }
 
   /** It is built at the first use after a change, so that a burst of changes costs one copy. */

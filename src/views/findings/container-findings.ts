@@ -10,6 +10,7 @@ import {
 import type { ContainerExit, ReceivedHostReport, ReportedContainer, ReportedSkip } from '../../base/model/index.ts';
 import { asSentence, formatList } from '../format.ts';
 import { deployedFinding, kindOf } from './deployed-findings.ts';
+import { dnsPortRemedy, lacksDnsPort } from './dns-port-conflict.ts';
 import { describeServicesOfTask, isExitOfTask, logsRemedy, taskExitRemedy, taskStatusRemedy } from './ecs-remedies.ts';
 import { ago, type ContainerFinding, describeLastExit, logsCommand, type Remedy, subjectOf } from './finding.ts';
 import { type HasSuccessor, successorsIn } from './replacements.ts';
@@ -155,6 +156,9 @@ export function startErrorFinding(node: string, container: ReportedContainer): C
   if (startError === undefined) return undefined;
   const services = [...new Set([...container.services.map((service) => service.name), ...requestedNames])];
   const [code, label] = kindOf('start-failed');
+  const generalRemedy = belongsToEcsTask(container)
+    ? `Remove that cause on ${node} or in the task definition. ${taskStatusRemedy}`
+    : `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`;
   return {
     code,
     severity: 'critical',
@@ -163,9 +167,9 @@ export function startErrorFinding(node: string, container: ReportedContainer): C
     services,
     label,
     cause: `${subjectOf(node, name, services)} ${label}: ${startError.replace(/\.$/, '')}.`,
-    remedy: belongsToEcsTask(container)
-      ? `Remove that cause on ${node} or in the task definition. ${taskStatusRemedy}`
-      : `Remove that cause on ${node}, and then start or recreate the container. It has no logs of this attempt.`,
+    remedy: lacksDnsPort(container)
+      ? `If the agent on ${node} runs with -container-dns, it uses port 53 of the default bridge. ${dnsPortRemedy(container)}`
+      : generalRemedy,
   };
 }
 

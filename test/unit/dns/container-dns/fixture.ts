@@ -86,6 +86,7 @@ export async function startContainerDns(
     port,
     gateway: () => gateway,
     networks: { isLocal: () => true },
+    portHolders: { namesAt: () => [], refresh: () => Promise.resolve() },
     projectOf: () => Promise.resolve(undefined),
     problems,
     readFile: () => Promise.resolve(undefined),
