@@ -8,6 +8,7 @@ import {
   decodeClusterSecret,
 } from '../../base/config/index.ts';
 import { messageOf } from '../../base/lib/index.ts';
+import { readRepeatably } from '../runtime/repeatable-read.ts';
 
 /** @throws ConfigError */
 export function readClusterSecretFile(path: string): ClusterSecret {
@@ -19,7 +20,8 @@ export function readClusterSecretFile(path: string): ClusterSecret {
   }
   let text: string;
   try {
-    text = decodeText(readStart(path, clusterSecretLengthMax + 1), () => undefined);
+    const bytes = readRepeatably(path, () => readStart(path, clusterSecretLengthMax + 1));
+    text = decodeText(bytes, () => undefined);
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
     const advice = isDenied ? `. Make user ${process.getuid?.()} the owner of the file.` : '';

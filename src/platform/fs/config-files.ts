@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText, TextError } from '../../base/codec/index.ts';
 import { ConfigError, type ConfigFile, type ConfigFormat, configFormatOf } from '../../base/config/index.ts';
+import { readRepeatably } from '../runtime/repeatable-read.ts';
 
 /** The maximum file size, in bytes. It guards against a wrong path that points to a large file such as a database. */
 const fileBytesMax = 16 * 1024 * 1024;
@@ -57,7 +58,7 @@ export function* readConfigFilesSliced(paths: readonly string[], format?: Config
 function readBytes(path: string): Uint8Array {
   const { size } = statSync(path);
   if (size > fileBytesMax) throw new ConfigError(`config: ${path} has ${size} bytes, more than ${fileBytesMax}`);
-  return readFileSync(path);
+  return readRepeatably(path, () => readFileSync(path));
 }
 
 /** @throws ConfigError naming the file and the encoding it should have. */
