@@ -203,13 +203,14 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
         const other = { image: 'portolan', command: 'agent -join=a', environment: { PORTOLAN_CLUSTER_SECRET: secret } };
         const environment = { SECRET: secret, PORTOLAN_LOCAL_CONFIG: meta('variable') };
         const command = ['bash', '-c', `${prepare} ${script}`.split('$').join('$$')];
-        const services = { a: { image: 'portolan', command, environment, volumes }, b: other, c: other };
+        const networks = { default: { ipv4_address: '10.86.0.100' } };
+        const services = { a: { image: 'portolan', command, environment, volumes, networks }, b: other, c: other };
         const asAdmin = `-H 'X-Consul-Token: ${read('admin.token')}'`;
         const settings = async (): Promise<object> => {
           await expect.poll(() => request('kv/key', `${asAdmin} -XPUT`), pollOptions).toBe('true');
           await expect(request('kv/key', '-XPUT')).rejects.toThrow('403');
           const { DebugConfig } = JSON.parse(await request('agent/self', asAdmin)) as { DebugConfig: object };
-          const ofThisStart = /^(dataDir|nodeId|join\.retry|retryJoinLan)$|advertise/i;
+          const ofThisStart = /^(dataDir|nodeId|join\.retry|retryJoinLan)$/i;
           return Object.fromEntries(Object.entries(DebugConfig).filter(([key]) => !ofThisStart.test(key)));
         };
         await up(services);
