@@ -32,7 +32,7 @@ export type HttpListener = (
 };
 
 /** The error that Node.js emits for a malformed request. */
-export type HttpParseError = Error & { readonly code?: string; readonly rawPacket?: unknown };
+export type HttpParseError = Error & { readonly code?: string; readonly reason?: string; readonly rawPacket?: unknown };
 
 /** The interval at which Node.js checks connections against `headersTimeoutMs` and `requestTimeoutMs`. */
 const timeoutCheckMs = 5_000;

@@ -11,6 +11,7 @@ import type { HttpParseError } from './listeners.ts';
 /** How long the connection stays open so that the client can read the error. */
 const lingerMs = 500;
 
+const badRequest = '400 Bad Request';
 /** Status lines by Node.js error code. */
 const statusByErrorCode: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
@@ -37,9 +38,9 @@ export function respondToParseError(
   const packet = Buffer.isBuffer(error.rawPacket) ? error.rawPacket.toString('latin1') : '';
   const line = /^([A-Z]+) (\/\S*) HTTP\/1\.[01]\r?\n/.exec(packet);
   if (error.code !== 'HPE_INVALID_METHOD' || line === null) {
-    const status = statusByErrorCode[error.code ?? ''] ?? '400 Bad Request';
+    const status = statusByErrorCode[error.code ?? ''] ?? badRequest;
     const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n`;
-    socket.end(head + status);
+    socket.end(head + status + (status === badRequest ? explanationOf(error, packet) : ''));
     return;
   }
   const [, method = '', url = ''] = line;
@@ -60,4 +61,16 @@ export function respondToParseError(
       response.body?.bytes ?? new Uint8Array(),
     ]),
   );
+}
+
+/** Returns the suffix that says why a request is malformed. It never repeats the request, which can hold a token. */
+function explanationOf({ code, reason }: HttpParseError, packet: string): string {
+  // A client of another protocol gets the same text as from Consul.
+  if (code === 'HPE_INVALID_METHOD' && !/^.* HTTP\//.test(packet)) return '';
+  if (code === 'HPE_INVALID_URL' || /^[A-Z]+ \/\S* [^\r\n]* HTTP\/1\.[01]\r?\n/.test(packet)) {
+    return ': the URL is invalid; percent-encode spaces and non-ASCII characters';
+  }
+  const [head = ''] = packet.split('\r\n\r\n', 1);
+  if (/^[A-Z]+ \//.test(head) && /(?<!\r)\n/.test(head)) return ': each line must end with CR LF, not only with LF';
+  return reason === undefined ? '' : `: ${reason}`;
 }

@@ -106,6 +106,19 @@ describe('methods', () => {
     expect(got).toMatch(/^HTTP\/1\.1 405 Method Not Allowed\r\n/);
     expect(got).toContain('\r\nAllow: OPTIONS,GET\r\n');
     expect(got).toMatch(/\r\n\r\nmethod BREW not allowed$/);
+    for (const [request, reason] of [
+      ['GET /v1/catalog/service/web?tag=café HTTP/1.1\r\nHost: a\r\n\r\n', 'percent-encode'],
+      ['GET /v1/kv/café HTTP/1.1\r\nHost: a\r\n\r\n', 'percent-encode'],
+      ['GET /v1/kv/a b HTTP/1.1\r\nHost: a\r\n\r\n', 'percent-encode'],
+      ['GET /v1/status/leader HTTP/1.1\nHost: a\n\n', 'must end with CR LF'],
+      ['GET /v1/status/leader HTTP/1.1\r\nHost: a\n\n', 'must end with CR LF'],
+      [
+        'PUT /v1/kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n\n',
+        'Duplicate Content-Length',
+      ],
+    ] as const) {
+      expect(await sendBytes(port, request)).toMatch(new RegExp(`\r\n\r\n400 Bad Request: .*${reason}`));
+    }
     expect(await sendBytes(port, 'nonsense\r\n\r\n')).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
   });
 
