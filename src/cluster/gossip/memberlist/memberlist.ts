@@ -7,6 +7,7 @@ import { formatIpBytes, messageOf, parseIpBytesAsWritten } from '../../../base/l
 import { AckTable } from './ack-table.ts';
 import { LocalHealthScore } from './local-health-score.ts';
 import { IncomingMessageQueue } from './incoming-message-queue.ts';
+import { inJoinOrder } from './join-order.ts';
 import type { Keyring } from './keyring.ts';
 import type { MemberRecord } from './member-table.ts';
 import { Prober } from './probe.ts';
@@ -228,10 +229,11 @@ class MemberlistNode implements Memberlist {
   async join(addresses: readonly string[]): Promise<JoinResult> {
     let joined = 0;
     const errors: string[] = [];
-    for (const text of addresses) {
+    const entries = addresses.map((text) => ({ text, lookup: this.#resolve(text) }));
+    for await (const { text, lookup } of inJoinOrder(this.#options.clock, entries)) {
       let targets: readonly SocketAddress[];
       try {
-        targets = await this.#resolve(text);
+        targets = await lookup;
       } catch (error) {
         errors.push(`Failed to resolve ${text}: ${messageOf(error)}`);
         continue;

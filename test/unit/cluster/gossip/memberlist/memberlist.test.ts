@@ -85,6 +85,17 @@ describe('joining', () => {
     expect((await pool.settle(a.memberlist.join(['a.test']))).errors[0]).toContain('only IP addresses');
   });
 
+  test('a name whose lookup hangs does not block the later entries of a join', async () => {
+    const pool = new Pool(seed);
+    const a = await pool.add('a');
+    const hang = (): Promise<string[]> => new Promise((resolve) => void pool.clock.after(5_000, () => resolve([])));
+    const b = await pool.add('b', { resolve: async (host) => (host === 'a.test' ? [a.address] : hang()) });
+    const joining = b.memberlist.join(['silent.test', 'a.test']);
+    await pool.clock.advance(1_000);
+    expect(a.events).toContain('join b');
+    expect(await pool.settle(joining)).toEqual({ joined: 1, errors: [expect.stringContaining('silent.test')] });
+  });
+
   test('joining reports the failed address and the cause', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
