@@ -22,7 +22,7 @@ import { createHostPlatform, type HostPlatform } from '../../platform/host-platf
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
 import { isBindable, sourceAddressTo } from '../../platform/net/kernel-routes.ts';
-import { resolveHost } from '../../host/resolver/index.ts';
+import { hostLookup, resolveHost } from '../../host/resolver/index.ts';
 import { NodeProcessMemory } from '../../platform/runtime/node-process-memory.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
@@ -72,7 +72,7 @@ export interface AgentContext extends ProcessContext {
 export async function createContext(base: ProcessContext): Promise<AgentContext> {
   const { settings, env, clock, random, logger } = base;
   const { config } = settings;
-  const telemetry = openTelemetry(config.telemetry, clock, logger);
+  const telemetry = openTelemetry(config.telemetry, clock, logger, hostLookup);
   const { metrics } = telemetry.system;
   const problems = new ProblemList(clock, logger);
   const isServer = config.server.enabled;

@@ -4,8 +4,8 @@
  *
  * `hot-shots` is not used, because it brings its own sockets, timers and naming, and formatting a line is trivial.
  */
-import { createSocket } from 'node:dgram';
-import { connect, type Socket } from 'node:net';
+import { createSocket, type SocketOptions } from 'node:dgram';
+import { connect, type LookupFunction, type Socket } from 'node:net';
 import type { Clock, MetricLabels, Timer } from '../../base/interfaces/index.ts';
 import { portMax } from '../../base/lib/index.ts';
 import type { MetricExporter } from './interval-aggregation.ts';
@@ -64,13 +64,16 @@ const statsiteBytesMax = 1024 * 1024;
  * Opens a TCP sender for statsd lines to `host:port` (`statsite_address`). After a failure, the next send reconnects,
  * and the lines in between are lost. The socket does not keep the process alive.
  */
-export function openStatsiteSocket(address: string): { send(lines: string): void; close(): void } {
+export function openStatsiteSocket(
+  address: string,
+  lookup?: LookupFunction,
+): { send(lines: string): void; close(): void } {
   const { host, port } = endpointOf(address);
   let socket: Socket | undefined;
   return {
     send: (lines) => {
       if (socket === undefined) {
-        const opened = connect({ host, port });
+        const opened = connect({ host, port, lookup });
         opened.unref();
         opened.on('error', () => {});
         opened.on('close', () => (socket = undefined));
@@ -95,9 +98,18 @@ function endpointOf(address: string): { readonly host: string; readonly port: nu
 }
 
 /** A UDP sender to `host:port`; errors are ignored. The socket does not keep the process alive. */
-export function openStatsdSocket(address: string): { send(datagram: string): void; close(): void } {
+export function openStatsdSocket(
+  address: string,
+  lookup?: LookupFunction,
+): { send(datagram: string): void; close(): void } {
   const { host, port } = endpointOf(address);
-  const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4');
+  const family = host.includes(':') ? 6 : 4;
+  const options: SocketOptions = { type: `udp${family}` };
+  if (lookup !== undefined) {
+    options.lookup = (name, _family, callback) =>
+      lookup(name, { family }, (error, ip) => callback(error, ip as string, family));
+  }
+  const socket = createSocket(options);
   socket.unref();
   socket.on('error', () => {});
   let isOpen = true;

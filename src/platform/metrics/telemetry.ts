@@ -1,4 +1,5 @@
 /** Sets up metrics collection and the configured exporters. */
+import type { LookupFunction } from 'node:net';
 import { hostname } from 'node:os';
 import type { Config } from '../../base/config/index.ts';
 import type { Clock, Logger } from '../../base/interfaces/index.ts';
@@ -16,12 +17,20 @@ interface StatsdConnection {
   close(): void;
 }
 
-/** Starts collecting the metrics of this process. */
-export function openTelemetry(config: Config['telemetry'], clock: Clock, logger: Logger): Telemetry {
+/**
+ * Starts collecting the metrics of this process.
+ * @param lookup resolves the metrics servers. A lookup for each datagram would block all others during a DNS outage.
+ */
+export function openTelemetry(
+  config: Config['telemetry'],
+  clock: Clock,
+  logger: Logger,
+  lookup: LookupFunction,
+): Telemetry {
   const { metricsPrefix, disableHostname, allowedPrefixes, blockedPrefixes, filterDefault, prometheusRetentionMs } =
     config;
   const runtime = startRuntimeMetrics();
-  const statsd = openStatsd(config, clock);
+  const statsd = openStatsd(config, clock, lookup);
   let helpOf: ((name: string) => string | undefined) | undefined;
   if (prometheusRetentionMs > 0) {
     // The help texts are loaded on demand, so that agents without Prometheus do not pay for them at start-up.
@@ -55,7 +64,7 @@ export function openTelemetry(config: Config['telemetry'], clock: Clock, logger:
   };
 }
 
-function openStatsd(config: Config['telemetry'], clock: Clock): readonly StatsdConnection[] {
+function openStatsd(config: Config['telemetry'], clock: Clock, lookup: LookupFunction): readonly StatsdConnection[] {
   const { statsdAddress, statsiteAddress, dogstatsdAddress, dogstatsdTags } = config;
   const open = (
     address: string,
@@ -63,7 +72,7 @@ function openStatsd(config: Config['telemetry'], clock: Clock): readonly StatsdC
     dogTags?: readonly string[],
   ): readonly StatsdConnection[] => {
     if (address === '') return [];
-    const socket = openSocket(address);
+    const socket = openSocket(address, lookup);
     const exporter = createStatsdExporter({
       clock,
       send: (datagram) => socket.send(datagram),
