@@ -403,6 +403,20 @@ describe('a UDP check', () => {
     expect(silent.seen).toEqual([0]);
   });
 
+  test('a UDP check of localhost finds a silent IPv4 listener after IPv6 has failed', async () => {
+    const clock = new VirtualClock();
+    const server = createSocket('udp4', () => void clock.advance(1000));
+    await new Promise<void>((resolve) => void server.bind(0, '127.0.0.1', resolve));
+    const lookup: LookupFunction = (_name, _options, callback) =>
+      callback(null, [
+        { address: '::1', family: 6 },
+        { address: '127.0.0.1', family: 4 },
+      ]);
+    const runner = udpRunner({ target: `localhost:${server.address().port}`, timeoutMs: 1000, clock, lookup });
+    expect((await once(runner).finally(() => server.close())).status).toBe('passing');
+    expect((await once(runner)).status).toBe('critical');
+  });
+
   test('a UDP check is critical if the port is closed or missing', async () => {
     const { port } = await bind(false);
     cleanups.pop()!();
@@ -585,6 +599,22 @@ describe('a gRPC check', () => {
     // send one.
     expect(warn).not.toHaveBeenCalled();
     warn.mockRestore();
+  });
+
+  test('a gRPC check of a name tries both IP families, and requires a certificate for that name', async () => {
+    const { cert, key } = await selfSigned('DNS:web.test');
+    const port = await serveHealth(
+      { '': 1 },
+      grpc.ServerCredentials.createSsl(null, [{ cert_chain: cert, private_key: key }]),
+    );
+    const lookup: LookupFunction = (_name, _options, callback) =>
+      callback(null, [
+        { address: '127.0.0.2', family: 4 },
+        { address: '::ffff:127.0.0.1', family: 6 },
+      ]);
+    const options = { useTls: true, tls: { ca: cert }, lookup };
+    expect((await once(runner(`web.test:${port}`, 10_000, options))).status).toBe('passing');
+    expect((await once(runner(`other.test:${port}`, 10_000, options))).output).toContain('altnames');
   });
 
   test('a gRPC check ignores proxy environment variables', async () => {

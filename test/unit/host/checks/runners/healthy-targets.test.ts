@@ -131,3 +131,11 @@ test('an intermediate CA or the certificate itself can be trusted without the ro
   expect(await outputOf(leaf, await issue('sibling', root))).toContain('unknown authority');
   expect(await outputOf(expired, expired)).toContain('expired');
 });
+
+test('the handshake with a server without secure renegotiation continues only without verification', async () => {
+  // Node.js cannot run such a server. This is its ServerHello of TLS 1.2, which has no extensions.
+  const serverHello = Buffer.from(`160303002a020000260303${'11'.repeat(32)}00c02f00`, 'hex');
+  const url = `https://127.0.0.1:${await serve(() => serverHello)}/`;
+  expect((await check(url)).output).toContain('unsafe legacy renegotiation');
+  expect((await check(url, { skipVerify: true })).output).toContain('connection reset');
+});
