@@ -3,8 +3,10 @@
  * is input, and in a new process group. On timeout the whole group gets SIGKILL, so that no descendant survives.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
+import { closeSync } from 'node:fs';
 import type { Clock, ProcessResult, ProcessRunner, Timer } from '../base/interfaces/index.ts';
 import { startTimeout, TailBuffer } from '../base/lib/index.ts';
+import { type ChildPipe, PipePool } from './pipe-pool.ts';
 
 /** Go's texts for why a program cannot start, by system error. */
 const startTexts: Readonly<Record<string, string>> = {
@@ -24,8 +26,11 @@ const outputWaitMs = 1000;
 /** The variables with the configuration of the container image. */
 const imageConfigVariables = ['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'];
 
+type RunOptions = Parameters<ProcessRunner['run']>[1];
+
 export class SystemProcessRunner implements ProcessRunner {
   readonly #clock: Clock;
+  readonly #pipes: PipePool;
   /**
    * Programs do not inherit variables with configuration, because it usually includes tokens and the gossip key, and
    * their output is published. With `NOTIFY_SOCKET`, they could change the state of the agent's systemd unit. `spawn`
@@ -34,13 +39,40 @@ export class SystemProcessRunner implements ProcessRunner {
   readonly #withheldVariables: Readonly<Record<string, undefined>>;
 
   /** @param options.configVariables The names of the variables that `-hcl-env` reads. */
-  constructor(options: { readonly clock: Clock; readonly configVariables?: readonly string[] }) {
+  constructor(options: {
+    readonly clock: Clock;
+    readonly configVariables?: readonly string[];
+    readonly pipes?: PipePool;
+  }) {
     this.#clock = options.clock;
+    this.#pipes = options.pipes ?? new PipePool();
     const names = ['NOTIFY_SOCKET', ...imageConfigVariables, ...(options.configVariables ?? [])];
     this.#withheldVariables = Object.fromEntries(names.map((name) => [name, undefined]));
   }
 
-  run(argv: readonly string[], options: Parameters<ProcessRunner['run']>[1]): Promise<ProcessResult> {
+  async run(argv: readonly string[], options: RunOptions): Promise<ProcessResult> {
+    const inputPipe = options.input === undefined ? undefined : await this.#pipes.open('input');
+    // As in Go, stdout and stderr share a pipe, which keeps their lines in order.
+    const outputPipe = await this.#pipes.open('output');
+    const pipes = [inputPipe, outputPipe].filter((pipe) => pipe !== undefined);
+    try {
+      const result = this.#spawn(argv, options, inputPipe, outputPipe);
+      for (const { descriptor } of pipes) closeSync(descriptor);
+      return await result;
+    } finally {
+      for (const { stream } of pipes) stream.destroy();
+    }
+  }
+
+  /** Starts the program before it returns. A stream without a pipe uses a socket. */
+  #spawn(
+    argv: readonly string[],
+    options: RunOptions,
+    inputPipe?: ChildPipe,
+    outputPipe?: ChildPipe,
+  ): Promise<ProcessResult> {
+    const stdin = options.input === undefined ? 'ignore' : (inputPipe?.descriptor ?? 'pipe');
+    const stdout = outputPipe?.descriptor ?? 'pipe';
     const output = new TailBuffer(options.outputBytesMax);
     const [program = '', ...args] = argv;
     return new Promise((resolve, reject) => {
@@ -52,7 +84,7 @@ export class SystemProcessRunner implements ProcessRunner {
       try {
         child = spawn(program, args, {
           detached: true,
-          stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
+          stdio: [stdin, stdout, stdout],
           env: { ...process.env, ...this.#withheldVariables, ...options.env },
         });
       } catch (error) {
@@ -93,7 +125,7 @@ export class SystemProcessRunner implements ProcessRunner {
         if (options.signal?.aborted) reject(options.signal.reason as Error);
         else resolve(result);
       };
-      for (const stream of [child.stdout, child.stderr]) {
+      for (const stream of [outputPipe?.stream, child.stdout, child.stderr]) {
         stream?.on('data', (chunk: Buffer) => {
           output.push(chunk);
           options.onOutput?.(chunk);
@@ -105,17 +137,21 @@ export class SystemProcessRunner implements ProcessRunner {
       }
       // Write errors on stdin are ignored, because the program may exit without reading its input.
       child.stdin?.on('error', () => undefined);
-      child.stdin?.end(options.input);
+      if (options.input !== undefined) (inputPipe?.stream ?? child.stdin)?.end(options.input);
       child.once('error', (error: NodeJS.ErrnoException) => {
         if (child.pid === undefined) settle(notStarted(program, error));
       });
       const ended = (exitCode: number | null, signal: NodeJS.Signals | null): void => {
         settle({ exitCode, signal, output: output.bytes(), outputBytesTotal: output.bytesTotal, timedOut });
       };
-      // The result is reported on `close`, which fires only after the output has ended too. A background child that
+      // The result is reported only after the output has ended too. A background child that
       // keeps the output open therefore keeps the check running, as in Go.
-      child.once('close', ended);
+      child.once('close', (exitCode, signal) => {
+        if (outputPipe === undefined || outputPipe.stream.closed) ended(exitCode, signal);
+        else outputPipe.stream.once('close', () => ended(exitCode, signal));
+      });
       child.once('exit', () => {
+        inputPipe?.stream.destroy();
         if (timedOut || options.signal?.aborted) stopWaitingForOutput();
       });
     });

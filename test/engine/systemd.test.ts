@@ -117,6 +117,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
         'retry_join = ["127.0.0.1:9301"]',
         'retry_interval = "500ms"',
         'registrator { enabled = true }',
+        'watches = [{ type = "event", handler = "echo start >/dev/stderr && cat /dev/stdin >/var/lib/portolan/events" }]',
       ].join('\n'),
     };
     for (const [path, text] of Object.entries(files)) await writeFile(join(root, path), text);
@@ -190,6 +191,11 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     expect(await inside('portolan', 'info')).toContain('agent:');
     await waitForLog('Join cluster failed, will retry', '--priority=warning');
     expect(await log('--priority=warning')).not.toContain('[INFO]');
+    // The handler runs in the sandbox, although the user has no login shell.
+    await pollCommand(
+      'the watch handler',
+      async () => (await inside('cat', '/var/lib/portolan/events').catch(String)) === '[]',
+    );
     expect(await inside('systemctl', 'list-jobs')).toContain('No jobs running.');
     await engine.docker(
       ...['exec', '-d', 'host', 'portolan', 'agent', '-dev', '-node=other', '-bind=127.0.0.1'],

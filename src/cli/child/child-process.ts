@@ -3,15 +3,19 @@
  * its exit status is formatted as in Go.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { ChildPipe } from '../../platform/pipe-pool.ts';
 import { CliError, type CliIo } from '../command.ts';
 import type { ProcessTree } from './process-tree.ts';
 
 export interface ChildOptions {
   /** Whether to join the program and its arguments with spaces and run the result in a shell. */
   readonly shell: boolean;
-  /** The data for the child's stdin, which is empty by default. */
+  /** The data for the child's stdin, which is /dev/null by default. */
   readonly input?: string;
+  /** The pipe for that data, which lets the child open /dev/stdin. Without it, a socket is used. */
+  readonly inputPipe?: ChildPipe | undefined;
   /** Whether the child inherits this process's stdin instead. */
   readonly inheritStdin?: boolean;
   /** Variables to add to the inherited environment. */
@@ -43,20 +47,24 @@ const signalNames: Readonly<Record<string, string>> = {
 export function startChild(
   io: CliIo,
   words: readonly string[],
-  { shell, input = '', inheritStdin = false, env, tree }: ChildOptions,
+  { shell, input, inputPipe, inheritStdin = false, env, tree }: ChildOptions,
 ): Child {
   const [program = '', ...args] = shell ? [io.env.SHELL || '/bin/sh', '-c', words.join(' ')] : words;
+  const stdin = input === undefined ? 'ignore' : (inputPipe?.descriptor ?? 'pipe');
   let child: ChildProcess;
   try {
     child = spawn(program, args, {
       env: { ...process.env, ...io.env, ...env, ...tree.environment(io.env) },
       // The child inherits the stdout and stderr descriptors so that it can detect a terminal. An output without a
       // descriptor, as in tests, is connected through a pipe.
-      stdio: [inheritStdin ? 'inherit' : 'pipe', io.stdout.descriptor ?? 'pipe', io.stderr.descriptor ?? 'pipe'],
+      stdio: [inheritStdin ? 'inherit' : stdin, io.stdout.descriptor ?? 'pipe', io.stderr.descriptor ?? 'pipe'],
     });
   } catch (error) {
+    inputPipe?.stream.destroy();
     // Node.js throws some errors, such as ENOTDIR or an empty program name, instead of emitting them.
     return { exited: Promise.reject(startError(program, error as Error)), wasKilled: () => false };
+  } finally {
+    if (inputPipe !== undefined) closeSync(inputPipe.descriptor);
   }
   tree.root = child.pid;
   child.once('exit', () => (tree.root = undefined));
@@ -64,7 +72,8 @@ export function startChild(
   child.stderr?.on('data', (chunk: Buffer) => io.stderr.write(chunk));
   // Write errors on stdin are ignored, because the child may exit without reading its input.
   child.stdin?.on('error', () => undefined);
-  child.stdin?.end(input);
+  if (input !== undefined) (inputPipe?.stream ?? child.stdin)?.end(input);
+  child.once('close', () => inputPipe?.stream.destroy());
   const exited = new Promise<string | undefined>((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) reject(startError(program, error));

@@ -1,4 +1,5 @@
 import { queryWatch, runWatch, watchPlan } from '../../api-client/index.ts';
+import { PipePool } from '../../platform/pipe-pool.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { startChild } from '../child/child-process.ts';
 import { ProcessTree } from '../child/process-tree.ts';
@@ -61,6 +62,7 @@ export const watch = command({
       return 0;
     }
 
+    const pipes = new PipePool();
     const stop = new AbortController();
     const { signal } = stop;
     const removeHandler = io.onSignal(() => stop.abort());
@@ -72,15 +74,19 @@ export const watch = command({
         { stale },
         {
           async onChange(json, index) {
+            const inputPipe = await pipes.open('input');
             const tree = new ProcessTree();
             const child = startChild(io, args, {
               shell: values.shell ?? true,
               input: `${json}\n`,
+              inputPipe,
               env: { CONSUL_INDEX: index },
               tree,
             });
             const interrupt = (): void => tree.kill('SIGTERM', 'SIGCONT');
             signal.addEventListener('abort', interrupt, { once: true });
+            // The signal can arrive during the wait for the pipe.
+            if (signal.aborted) interrupt();
             const failure = await attempt('Error executing handler', child.exited);
             signal.removeEventListener('abort', interrupt);
             if (failure !== undefined && !signal.aborted) throw new CliError(`Error executing handler: ${failure}`);

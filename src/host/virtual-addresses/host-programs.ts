@@ -38,7 +38,7 @@ export class HostPrograms {
 
   /** Returns the program's output, including its warnings. @throws ProgramError */
   run(argv: readonly string[], input?: string): Promise<string> {
-    // Node.js gives a child a socket as its standard input, which several versions of nft refuse to read.
+    // The runner can fall back to a socket as the standard input, which several versions of nft refuse to read.
     return input === undefined ? this.#run(argv, []) : this.#run(argv, shell('cat | "$@"'), input);
   }
 

@@ -58,6 +58,14 @@ test('a configured watch delivers each event once, also across reloads and edits
   expect(payloads(output())).toEqual([[], ['v1'], ['v2'], ['v3'], ['v4']]);
 });
 
+test('the handlers of the command and of the configuration can open /dev/stdin', async () => {
+  const watch = portolan(agent, 'watch', '-type=services', 'cat /dev/stdin');
+  onTestFinished(() => watch.signal('SIGKILL'));
+  await watch.output(/"consul"/);
+  await reloadWith({ type: 'services', handler: `echo start >/dev/stderr && cat /dev/stdin >>${path('services')}` });
+  await expect.poll(() => read('services'), { timeout: 20_000 }).toContain('"consul"');
+});
+
 test('a reload lets a running handler finish', async () => {
   const script = `echo start >>${path('runs')}; until [ -e ${path('go')} ]; do sleep 0.1; done; echo end >>${path('runs')}`;
   const watch = { type: 'key', key: 'slow', args: ['sh', '-c', script] };
