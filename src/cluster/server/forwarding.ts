@@ -4,13 +4,7 @@
  */
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../../base/interfaces/index.ts';
 import { nsPerMs, splitServerAddress } from '../../base/lib/index.ts';
-import {
-  CallError,
-  noClusterLeader,
-  notReadyForConsistentReads,
-  type QueryMeta,
-  type QueryOptions,
-} from '../../base/model/index.ts';
+import { CallError, noClusterLeader, notReadyForConsistentReads, type QueryOptions } from '../../base/model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
@@ -27,6 +21,7 @@ import {
 import { QueryInterrupted } from './blocking-queries.ts';
 import type { Cluster } from './cluster-interface.ts';
 import type { LanServers } from './lan-servers.ts';
+import { resumeQuery, startQuery } from './leader-queries.ts';
 import type { Consensus } from './log/command-log.ts';
 import { noLeaderError } from './log/raft-log.ts';
 import { RemoteDatacenters } from './remote-datacenters.ts';
@@ -167,12 +162,13 @@ export class Forwarding {
     const { RequireConsistent, AllowStale } = original as Routed;
     const isStaleRead = callKinds[method] === 'read' && AllowStale === true;
     const startMs = this.#clock.monotonicMs();
+    const firstAttempt = isRead && isBlockingRequest(original) ? startQuery : callOnce;
     let deadlineMs: number | undefined;
     let hasLeaderFailed = false;
     for (let request = original; ; request = this.#withRemainingWait(original, startMs)) {
       const attemptMs = this.#clock.monotonicMs();
       const { leaderAddress } = this.#log;
-      const onLeader = request === original ? callOnce : resumeQuery;
+      const onLeader = request === original ? firstAttempt : resumeQuery;
       let failure: Error;
       try {
         if (this.#isReady()) {
@@ -360,18 +356,6 @@ export class Forwarding {
 
 function callOnce<Request, Reply>(request: Request, call: (request: Request) => Promise<Reply>): Promise<Reply> {
   return call(request);
-}
-
-/**
- * Continues a blocking query on the leader, unless the index has changed. A lower index means that a snapshot was
- * restored while the query waited elsewhere, and the leader would not wake the query for that.
- */
-async function resumeQuery<Request, Reply>(
-  request: Request,
-  call: (request: Request) => Promise<Reply>,
-): Promise<Reply> {
-  const reply = await call({ ...request, MinQueryIndex: 0 });
-  return (reply as QueryMeta).Index === (request as QueryOptions).MinQueryIndex ? await call(request) : reply;
 }
 
 /** Returns the datacenter that must serve the request. */

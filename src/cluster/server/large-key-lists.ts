@@ -52,7 +52,8 @@ export class LargeKeyLists {
     const catchUp = { MinQueryIndex: Index - 1, MaxQueryTime: catchUpMsMax * nsPerMs };
     const own = await route({ ...request, ...catchUp, AllowStale: true, RequireConsistent: false });
     if (own.Index >= Index && log.isCurrent) return { ...own, KnownLeader, LastContact };
-    return await route({ ...request, MinQueryIndex: 0 });
+    // The leader may have restarted since its reply, so it must also reach that index.
+    return await route({ ...request, ...catchUp });
   }
 
   #isLarge(prefix: ByteString): boolean {

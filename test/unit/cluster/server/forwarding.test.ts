@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { sleep } from '../../../../src/base/interfaces/index.ts';
-import { CallError } from '../../../../src/base/model/index.ts';
-import { RpcError, type RpcServerAddress } from '../../../../src/cluster/rpc/index.ts';
+import { CallError, type QueryOptions } from '../../../../src/base/model/index.ts';
+import { isBlockingRequest, RpcError, type RpcServerAddress } from '../../../../src/cluster/rpc/index.ts';
 import type { CallServer } from '../../../../src/cluster/rpc/server-methods.ts';
 import { QueryInterrupted } from '../../../../src/cluster/server/blocking-queries.ts';
 import { Forwarding } from '../../../../src/cluster/server/forwarding.ts';
@@ -317,6 +317,57 @@ describe('a blocking query on a server that falls behind', () => {
     respond = async () => ({ Index: 7 });
     expect((await timed(interruptedAfter(1000))).outcome).toEqual({ Index: 7 });
     expect(lastRequest).toMatchObject({ MinQueryIndex: 0 });
+  });
+});
+
+describe('a blocking query on a Consul leader that replays its log', () => {
+  const watch = { MinQueryIndex: 20 };
+  const isConsistent = (): boolean => (lastRequest as QueryOptions).RequireConsistent === true;
+
+  /** The first call is lost. Default reads then get the index 1, and the next change has the index 21. */
+  function restartLeader(readConsistently: () => Promise<unknown>): void {
+    respond = async (_, attempt) => {
+      if (attempt === 1) throw new CallError('stream closed');
+      if (isConsistent()) return await readConsistently();
+      return { Index: isBlockingRequest(lastRequest) ? 21 : 1 };
+    };
+  }
+
+  test.each([
+    ['waits for the next change', 20, 21],
+    ['returns a change that it has missed', 25, 25],
+    ['returns the lower index of a restored snapshot', 7, 7],
+  ])('%s', async (_, committedIndex, expected) => {
+    restartLeader(async () => ({ Index: committedIndex }));
+    expect((await timed(get(watch))).outcome).toEqual({ Index: expected });
+  });
+
+  test.each(['Not ready to serve consistent reads', 'node is not the leader', 'leadership lost while committing log'])(
+    'is retried after the error "%s"',
+    async (message) => {
+      const readyMs = clock.monotonicMs() + 3 * holdMs;
+      restartLeader(async () => {
+        if (clock.monotonicMs() >= readyMs) return { Index: 20 };
+        await sleep(clock, holdMs + 1);
+        throw new CallError(message);
+      });
+      expect((await timed(get(watch))).outcome).toEqual({ Index: 21 });
+    },
+  );
+
+  test('fails if its token has been revoked', async () => {
+    restartLeader(() => Promise.reject(new CallError('ACL not found')));
+    expect((await timed(get(watch))).outcome).toBe('ACL not found');
+  });
+
+  test('keeps its index if its wait time ends during the replay', async () => {
+    respond = async () => ({ Index: isConsistent() ? 20 : 1 });
+    expect((await timed(get(watch))).outcome).toEqual({ Index: 20 });
+  });
+
+  test.each([0, 20, 21])('needs no second call for a reply with the index %d', async (Index) => {
+    respond = async () => ({ Index });
+    expect([await get(watch), calls.length]).toEqual([{ Index }, 1]);
   });
 });
 

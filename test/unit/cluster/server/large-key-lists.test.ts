@@ -35,5 +35,5 @@ test.each([
 ])('a follower that %s forwards the read', async (_, ownIndex, options) => {
   const { reply, calls } = await read(ownIndex, options);
   expect(reply).toMatchObject({ from: 'leader' });
-  expect(calls.at(-1)).toMatchObject({ RequireConsistent: true });
+  expect(calls.at(-1)).toMatchObject({ RequireConsistent: true, MinQueryIndex: leaderIndex - 1 });
 });
