@@ -109,7 +109,7 @@ restore_tags() {
 
 # Usage: for_kept_images SCRIPT HOST [REFERENCE KEPT_ID INITIAL_ID]...
 for_kept_images() {
-  script_on "$2" 'name=portolan-kept-$1; shift; while [ $# -gt 0 ]; do '"$1"'; shift 3; done' "${project//[^a-z0-9]/}" "${@:3}"
+  script_on "$2" 'name=portolan-kept-$1; shift; while [ $# -gt 0 ]; do '"$1"'; shift 3; done' "${project//[_-]/}" "${@:3}"
 }
 
 # The image passes through the workstation, because the hosts cannot log in to each other.

@@ -133,7 +133,7 @@ in_project_directory() (
 read_variables() {
   local name names file=$'name: variables\nservices: {}\nx-variables:\n' json line value options=()
   names=$(printf '%s\n' "$resolved" | awk '/^[^ ]/ { inside = /^(configs|secrets):/ } inside && /^    environment: / { print $2 }')
-  for name in $(printf '%s\n' "$names" COMPOSE_PROFILES COMPOSE_COMPATIBILITY DOCKER_DEFAULT_PLATFORM | tr -d "\"'" | sort -u); do
+  for name in $(printf '%s\n' "$names" COMPOSE_PROFILES COMPOSE_COMPATIBILITY DOCKER_DEFAULT_PLATFORM | tr -d "\"'" | LC_ALL=C sort -u); do
     [[ ! $name =~ ^[[:alpha:]_][[:alnum:]_]*$ ]] || file+="  \"$name\": \"\${$name+=}\${$name-}\""$'\n'
   done
   # Without -f, Compose also reads the .env file of its working directory, which takes precedence.
@@ -229,10 +229,13 @@ print_project_directories() {
   done
 }
 
+# The letters and digits of a project's name. They are listed because a range such as a-z depends on the locale.
+project_characters=abcdefghijklmnopqrstuvwxyz0123456789
+
 # The name of a project is enough to find its containers.
 resolve_input_or_name() {
   [[ -n $named_project && -z $has_files ]] || { resolve_input; return; }
-  [[ $named_project =~ ^[a-z0-9][a-z0-9_-]*$ ]] || die "'$named_project' is not the name of a Compose project"
+  [[ $named_project =~ ^[$project_characters][${project_characters}_-]*$ ]] || die "'$named_project' is not the name of a Compose project"
   project=$named_project resolved="name: '$named_project'" resolved_with_relative_paths=$resolved
 }
 
@@ -251,7 +254,7 @@ report_input() {
 
 # Succeeds if every service runs on a host, by its x-hosts or by the default.
 runs_all_services() {
-  printf '%s\n' "$resolved" | awk -v host="${1#*@}" -F '[ ,@"'"'"']+' '
+  printf '%s\n' "$resolved" | LC_ALL=C awk -v host="${1#*@}" -F '[ ,@"'"'"']+' '
     /^[^ ]/ { inside = $0 == "services:"; in_block = /^x-portolan:/ }
     in_block { for (field = 1; field <= NF; field++) if (tolower($field) == tolower(host)) is_default = 1 }
     inside && /^    x-hosts:/ { placed++ }

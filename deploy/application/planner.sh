@@ -73,7 +73,7 @@ reported() { printf '%s\n' "$report" | awk -v kind="$1" '/^### / { inside = $2 =
 needs_derivation() {
   [ "$command" != removal ] || return 1
   has_block_key || printf '%s\n' "$resolved" "$(reported images)" | tr '\n' ' ' |
-    grep -iE 'cluster.ports[^[:alnum:]]+[[:alnum:]/, -]*/private' >/dev/null
+    LC_ALL=C grep -iE 'cluster.ports[^[:alnum:]]+[[:alnum:]/, -]*/private' >/dev/null
 }
 
 # An agent that has responded about the lock can also verify a deployment. Usage: choose_planner [SERVICE]

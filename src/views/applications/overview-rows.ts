@@ -29,7 +29,7 @@ export function overviewRows(
 ): readonly OverviewRow[] {
   const byName = new Map(catalog.map((row) => [row.name, row]));
   const ofApplications = deployedServicesOf(reports)
-    .toSorted((a, b) => a.project.localeCompare(b.project) || a.service.localeCompare(b.service))
+    .toSorted((a, b) => a.project.localeCompare(b.project, 'en') || a.service.localeCompare(b.service, 'en'))
     .map((service) => {
       const names = new Set([...service.replicas.flatMap(({ container }) => container.registeredAs), service.name]);
       return rowOf(

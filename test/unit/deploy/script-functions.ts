@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
+import { localeVariables } from '../../helpers/locale.ts';
 
 const prelude = `set -euo pipefail; umask 022
   repository=$0 scratch=$PWD is_installed='' help_command=help timeout_s=120
@@ -14,6 +15,11 @@ const prelude = `set -euo pipefail; umask 022
 
 /** Returns the lines of the output, followed by those of the errors. */
 export function runFunctions(script: string, ...args: readonly string[]): string[] {
+  return runFunctionsWith(localeVariables, script, ...args);
+}
+
+/** Like {@link runFunctions}, with other environment variables. */
+export function runFunctionsWith(variables: NodeJS.ProcessEnv, script: string, ...args: readonly string[]): string[] {
   const cwd = mkdtempSync(join(tmpdir(), 'portolan-functions-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
   const { stdout, stderr } = spawnSync(
@@ -21,7 +27,7 @@ export function runFunctions(script: string, ...args: readonly string[]): string
     ['-c', prelude + script, join(import.meta.dirname, '../../..'), ...args],
     {
       cwd,
-      env: { PATH: process.env['PATH'], HOME: cwd, directory: cwd },
+      env: { ...variables, PATH: process.env['PATH'], HOME: cwd, directory: cwd },
       encoding: 'utf8',
     },
   );

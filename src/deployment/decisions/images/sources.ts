@@ -39,7 +39,7 @@ export function sourcesOf(situation: Situation, placements: readonly Placement[]
     const service = decidingOf(own.map((site) => builderOf(project, site.service)));
     // The order depends only on the file, so that each command finds the cache of the previous build.
     const sites = [...own, ...(existing.get(key) ?? [])].sort(
-      (a, b) => rankOf({ ...a, service }) - rankOf({ ...b, service }) || a.host.name.localeCompare(b.host.name),
+      (a, b) => rankOf({ ...a, service }) - rankOf({ ...b, service }) || a.host.name.localeCompare(b.host.name, 'en'),
     );
     return { service, hosts: [...new Set(own.map(({ host }) => host))], sites };
   });

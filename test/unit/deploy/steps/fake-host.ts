@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { localeVariables } from '../../../helpers/locale.ts';
 import { createInterface, type Interface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { beforeAll, expect, onTestFinished } from 'vitest';
@@ -49,7 +50,12 @@ export function useFakeHost(): (script: string, responses?: Responses) => Promis
   let exitCodes: Interface;
   beforeAll(() => {
     shell = spawn('bash', ['-c', `${definitions}\n${runScripts}`, entryPoint], {
-      env: { PATH: process.env['PATH'], HOME: '/nonexistent', DOCKER_HOST: process.env['DOCKER_HOST'] },
+      env: {
+        ...localeVariables,
+        PATH: process.env['PATH'],
+        HOME: '/nonexistent',
+        DOCKER_HOST: process.env['DOCKER_HOST'],
+      },
       stdio: ['pipe', 'pipe', 'inherit'],
       detached: true,
     });
