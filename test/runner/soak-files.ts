@@ -18,5 +18,5 @@ export function soakFiles(): string[] {
   for (const imported of found) {
     for (const { path, imports } of sources) if (imports.includes(imported)) found.add(path);
   }
-  return [...found].filter((path) => path.endsWith('.test.ts')).toSorted((a, b) => a.localeCompare(b));
+  return [...found].filter((path) => path.endsWith('.test.ts')).toSorted((a, b) => a.localeCompare(b, 'en'));
 }

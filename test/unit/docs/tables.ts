@@ -153,7 +153,7 @@ function labelKeys(help: Readonly<Record<string, string>>): string[] {
 const checkKeyHelp = Object.fromEntries(
   checkFields
     .flatMap(([, { key, help }]) => (key === undefined ? [] : [[key, help] as const]))
-    .sort(([a], [b]) => a.localeCompare(b)),
+    .sort(([a], [b]) => a.localeCompare(b, 'en')),
 );
 const checkOptions = {
   ...checkOptionHelp,

@@ -2,8 +2,10 @@ import { expect, test } from 'vitest';
 import type { DatacenterView } from '../../../src/http/index.ts';
 import { formatTime, datacenterRows, summarizeDatacenters } from '../../../src/views/index.ts';
 
-const nowMs = Date.parse('2026-03-01T12:00:00Z');
-const LastSuccess = '2026-03-01T11:58:00Z';
+// These are local times, as in the rows.
+const nowMs = Date.parse('2026-03-01T12:00:00');
+const LastSuccess = new Date('2026-03-01T11:58:00').toISOString();
+const earlierSuccess = new Date('2026-03-01T11:00:00').toISOString();
 const healthy = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
 const main: DatacenterView = { ...healthy, Name: 'main', Primary: true };
 const copy = (What: string, Error = '', at = LastSuccess) => ({ What, LastSuccess: at, Error });
@@ -17,7 +19,7 @@ test.each<[string, DatacenterView, object]>([
     { state: 'passing', servers: '3 of 3', leader: 'leader: a', copy: 'primary', why: '' },
   ],
   ['an up-to-date replica', branch(copy('roles'), copy('x')), { state: 'passing', copy: 'up to date with main' }],
-  ['a single replicated data type', branch(copy('roles')), { copy: /^roles up to date with main at \d\d:58:00$/ }],
+  ['a single replicated data type', branch(copy('roles')), { copy: 'roles up to date with main at 11:58:00' }],
   ['a single replicated data type that is stale', branch(copy('roles', lost)), { copy: /^roles last synced/ }],
   [
     'partly stale data',
@@ -48,8 +50,8 @@ test.each<[string, DatacenterView, object]>([
 });
 
 test('stale data is reported with the oldest sync time among its data types', () => {
-  const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
-  const time = formatTime(Date.parse('2026-03-01T11:00:00Z'), nowMs);
+  const parts = [copy('roles', lost), copy('tokens', lost, earlierSuccess), copy('x')];
+  const time = formatTime(Date.parse(earlierSuccess), nowMs);
   expect(datacenterRows([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens last synced ${time}`);
 });
 

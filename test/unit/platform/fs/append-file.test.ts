@@ -56,6 +56,8 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
 });
 
 test('a file on disk is world-readable, and sync reports an earlier write error', async () => {
+  const umask = process.umask(0);
+  onTestFinished(() => void process.umask(umask));
   const path = freshPath();
   const file = openAppendFile(path);
   file.append('x\n');
