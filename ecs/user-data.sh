@@ -17,11 +17,11 @@
 
 define_constants() {
   readonly container=portolan agent_uid=8500 attempts_max=5 setup_retry_s=30
-  readonly metadata_address=169.254.169.254 vpc_resolver=169.254.169.253
+  readonly imds_address=169.254.169.254 vpc_resolver=169.254.169.253
   readonly ecs_config=/etc/ecs/ecs.config secret_dir=/etc/portolan-secret firewall=/etc/ecs/portolan-firewall.sh
   readonly setup=/etc/ecs/portolan-setup.sh setup_unit=portolan-setup.service
   # ECS does not know the agent's container, so this much memory is withheld from tasks.
-  readonly reserved_memory_mib=256
+  readonly agent_memory_mib=256
 }
 
 log() { echo "portolan: $*"; }
@@ -33,7 +33,7 @@ die() {
 await() {
   local what=$1 deadline=$((SECONDS + PORTOLAN_READY_TIMEOUT))
   shift
-  until "$@" >/dev/null 2>&1; do
+  until "$@" &>/dev/null; do
     if ((SECONDS >= deadline)); then
       log "timed out after $PORTOLAN_READY_TIMEOUT s waiting for $what" >&2
       return 1
@@ -55,7 +55,7 @@ retry() {
 
 imds_request() {
   curl -sSf --noproxy '*' --connect-timeout 2 -m 5 --retry 5 --retry-connrefused \
-    "http://$metadata_address/latest/$1" "${@:2}"
+    "http://$imds_address/latest/$1" "${@:2}"
 }
 instance_metadata() { imds_request "meta-data/$1" -H "X-aws-ec2-metadata-token: $token"; }
 local_api() { curl -sSf --noproxy '*' -m 5 "http://127.0.0.1:$1/v1/$2" "${@:3}"; }
@@ -93,14 +93,16 @@ ecs_merge() {
 
 expect_choice() { [ "${!1}" = "$2" ] || [ "${!1}" = "$3" ] || die "invalid $1=${!1}: expected $2 or $3"; }
 has_flag() { [[ " $PORTOLAN_ARGS " == *" $1"[\ =]* ]]; }
+has_secret() { [ -n "$PORTOLAN_SECRET_PARAMETER" ]; }
+on_bridge() { [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; }
 
 validate_settings() {
   expect_choice PORTOLAN_RUN user-data daemon
   expect_choice PORTOLAN_NETWORK host bridge
   expect_choice PORTOLAN_TASK_DNS true false
-  [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ] || return 0
+  on_bridge || return 0
   ! has_flag -server || die 'a server requires PORTOLAN_NETWORK=host'
-  [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+  ! has_secret ||
     die 'PORTOLAN_SECRET_PARAMETER requires PORTOLAN_NETWORK=host, because it blocks the instance role on the bridge'
 }
 
@@ -115,23 +117,23 @@ configure_ecs() {
   # ECS accounts for the ports and memory of a daemon task itself.
   if [ "$PORTOLAN_RUN" = user-data ]; then
     tcp+=,8300,8301,8302,8500,8600 udp+=,8301,8302,8600
-    ecs_default ECS_RESERVED_MEMORY "$reserved_memory_mib"
+    ecs_default ECS_RESERVED_MEMORY "$agent_memory_mib"
   fi
   ecs_merge ECS_RESERVED_PORTS "$tcp"
   ecs_merge ECS_RESERVED_PORTS_UDP "$udp"
   ecs_default ECS_ENABLE_SPOT_INSTANCE_DRAINING true
-  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
+  ! has_secret || ecs_setting ECS_AWSVPC_BLOCK_IMDS true
 }
 
 add_rule() { iptables -w -t "$1" -C "${@:2}" 2>/dev/null || iptables -w -t "$1" -I "${@:2}"; }
 remove_rule() { iptables -w -t "$1" -D "${@:2}" 2>/dev/null || true; }
 
-firewall_commands() {
+firewall_script() {
   local protocol dns_action=add_rule
   echo 'set -e'
   declare -f add_rule remove_rule
   # Resolvers only use port 53, which is redirected unless the agent listens on it or Docker publishes it.
-  if $by_name || [ "$PORTOLAN_TASK_DNS" = false ] || [ "$PORTOLAN_RUN $PORTOLAN_NETWORK" = 'user-data bridge' ]; then
+  if $by_name || [ "$PORTOLAN_TASK_DNS" = false ] || on_bridge; then
     dns_action=remove_rule
   fi
   for protocol in udp tcp; do
@@ -139,16 +141,16 @@ firewall_commands() {
   done
   # The instance role can read the secret, so tasks must not get its credentials. Tasks on the host network are
   # recognized by the cgroup that ECS puts them in.
-  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || cat <<END
-add_rule filter DOCKER-USER -d $metadata_address -j REJECT
-systemctl start ecstasks.slice && add_rule filter OUTPUT -d $metadata_address -m cgroup --path ecstasks.slice -j REJECT ||
+  ! has_secret || cat <<END
+add_rule filter DOCKER-USER -d $imds_address -j REJECT
+systemctl start ecstasks.slice && add_rule filter OUTPUT -d $imds_address -m cgroup --path ecstasks.slice -j REJECT ||
   echo 'portolan: warning: without cgroup v2, tasks on the host network can use the instance role' >&2
 END
 }
 
 # A reboot clears the rules, so a unit sets them again before the ECS agent starts tasks.
 configure_firewall() {
-  firewall_commands >"$firewall"
+  firewall_script >"$firewall"
   cat >/etc/systemd/system/portolan-firewall.service <<END
 [Unit]
 Description=Firewall rules for Portolan and ECS tasks
@@ -192,6 +194,7 @@ fetch_secret() {
     install -m 400 -o "$agent_uid" "$secret_dir/new" "$secret_dir/cluster.secret" && rm "$secret_dir/new"
 }
 
+image_arch() { docker image inspect -f '{{.Architecture}}' "$PORTOLAN_IMAGE"; }
 pull_image() (
   local registry=${PORTOLAN_IMAGE%%/*}
   if [[ $registry =~ ^[0-9]{12}\.dkr[.-]ecr(-fips)?\.([a-z0-9-]+)\. ]]; then
@@ -201,10 +204,10 @@ pull_image() (
     region=${BASH_REMATCH[2]} aws_cli ecr get-login-password |
       docker login --username AWS --password-stdin "$registry" >/dev/null || exit
   fi
-  docker pull --quiet "$PORTOLAN_IMAGE"
+  docker pull -q "$PORTOLAN_IMAGE"
 )
 
-list_stack_instances() {
+stack_instances() {
   retry "list the stack's instances" aws_cli ec2 describe-instances --output text \
     --query "Reservations[].Instances[${1:-}][].InstanceId" --filters \
     "Name=tag:aws:cloudformation:stack-name,Values=$PORTOLAN_STACK" Name=instance-state-name,Values=running
@@ -213,7 +216,7 @@ list_stack_instances() {
 # Instances without this tag predate both parameters, whose defaults must not change a running stack.
 validate_update() {
   [ -n "$PORTOLAN_STACK" ] && [ "$PORTOLAN_SECRET_PARAMETER$PORTOLAN_NAME_FROM" != image ] || return 0
-  older=$(list_stack_instances "?!contains(Tags[].Key, 'PortolanUpdates')")
+  older=$(stack_instances "?!contains(Tags[].Key, 'PortolanUpdates')")
   [ -z "$older" ] || die "update this stack with Security=disabled ServiceNames=image to match $older"
 }
 
@@ -233,7 +236,7 @@ define_container() {
   # Other drivers may reject these options.
   [ "$(docker info -f '{{.LoggingDriver}}')" != json-file ] || run+=(--log-opt=max-{size=20m,file=5})
   agent=(-registrator -node "$name" -advertise "$address")
-  if [ -n "$PORTOLAN_SECRET_PARAMETER" ]; then
+  if has_secret; then
     run+=(-v "$secret_dir:/portolan/secret:ro")
     agent+=(-cluster-secret-file /portolan/secret/cluster.secret)
   fi
@@ -258,7 +261,7 @@ define_container() {
   agent+=(${more[@]+"${more[@]}"})
   # The replacement for a single server must join it. Otherwise it would bootstrap an empty cluster.
   if [ -n "$PORTOLAN_STACK" ] && has_flag -bootstrap-expect=1; then
-    instances=$(list_stack_instances)
+    instances=$(stack_instances)
     [[ ${instances/$name/} != *i-* ]] || agent+=(-bootstrap-expect=0)
   fi
 }
@@ -284,7 +287,7 @@ start_container() {
 
 # Prints a header with the management token, which is in the JSON payload of a server's secret.
 token_header() {
-  [ -z "$PORTOLAN_SECRET_PARAMETER" ] ||
+  ! has_secret ||
     cut -d . -f 2 "$secret_dir/cluster.secret" | tr _- /+ | { base64 -d 2>/dev/null || true; } |
     sed -n 's/.*"admin":{[^}]*"secret":"\([^"]*\)".*/X-Consul-Token: \1/p'
 }
@@ -300,20 +303,22 @@ is_ready() {
   fi
 }
 is_crashing() { [ "$(docker inspect -f '{{.RestartCount}}' "$container")" -gt 2 ]; }
-is_ready_or_crashing() { is_ready || is_crashing; }
+has_settled() { is_ready || is_crashing; }
 is_registered() { local_api 51678 metadata | grep '"ContainerInstanceArn":"arn:'; }
 
 start_agent() {
-  [ -z "$PORTOLAN_SECRET_PARAMETER" ] || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
-  docker image inspect "$PORTOLAN_IMAGE" >/dev/null 2>&1 || retry "pull $PORTOLAN_IMAGE" pull_image
-  if $by_name && ! docker run --rm --network none --entrypoint sh "$PORTOLAN_IMAGE" -c 'command -v portolan-drop-root' >/dev/null; then
+  ! has_secret || retry "read the parameter $PORTOLAN_SECRET_PARAMETER" fetch_secret
+  image_arch &>/dev/null || retry "pull $PORTOLAN_IMAGE" pull_image
+  probe=$(retry "run the $(image_arch) image on this $(docker version -f '{{.Server.Arch}}') instance" \
+    docker run --rm --network none --entrypoint sh "$PORTOLAN_IMAGE" -c 'command -v portolan-drop-root || echo old')
+  if $by_name && [ "$probe" = old ]; then
     log 'this image is too old for virtual addresses'
     by_name=false
     configure_firewall
   fi
   define_container
   start_container
-  if ! await 'the agent' is_ready_or_crashing || { is_crashing && ! is_ready >/dev/null; }; then
+  if ! await 'the agent' has_settled || { is_crashing && ! is_ready >/dev/null; }; then
     docker logs --tail 50 "$container" >&2
     die 'the agent did not become ready; its last log lines are above'
   fi

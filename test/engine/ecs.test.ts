@@ -2,9 +2,11 @@
 // start the task definitions as the ECS agent would. AWS is simulated. The Docker engine, its bridge network, the
 // Consul server and the IP hop limit of metadata responses are real.
 // @schedule light
-import { mkdir, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { InstanceSystem, openFilesMax } from './ecs/support/instance-system.ts';
 import { createRequestOf, metadataFileName, shippedDefinition } from '../helpers/mocks/ecs-task-container.ts';
@@ -206,6 +208,21 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       expect(output).toContain('this image is too old for virtual addresses');
       await expectRegistration();
       await expectDnsAtGateway();
+    });
+
+    test('an image of another architecture is named in the log, and keeps ECS off', async () => {
+      // No kernel can run this file, even with an emulator.
+      const root = await mkdtemp(join(tmpdir(), 'portolan-foreign-image-'));
+      onTestFinished(() => rm(root, { recursive: true }));
+      await mkdir(join(root, 'bin'));
+      await writeFile(join(root, 'bin/sh'), 'no program', { mode: 0o755 });
+      execFileSync('tar', ['-cf', 'image.tar', 'bin'], { cwd: root });
+      await build.engine.docker('import', '--platform=linux/s390x', join(root, 'image.tar'), 'portolan:foreign');
+
+      await expect(
+        instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_IMAGE: 'portolan:foreign' }),
+      ).rejects.toThrow(/exec format error[^]*cannot run the s390x image on this a(?:md|rm)64 instance/);
+      expect([system.isEcsStarted, await system.willRepeatSetup()]).toEqual([false, true]);
     });
 
     test('a second run of the script changes nothing, unless a changed setting makes the agent leave and restart', async () => {

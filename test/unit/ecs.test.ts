@@ -243,3 +243,35 @@ test.each(['example', 'caller', 'fargate'])(
 test.each(['README.md', '../docs/guides/fargate.md'])('%s turns on the circuit breaker of ECS', (page) => {
   expect(text(page)).toContain("--deployment-configuration 'deploymentCircuitBreaker={enable=true,rollback=true}'");
 });
+
+/** Runs `start_agent` on an arm64 instance. `dockerRun` replaces `docker run`, and can read the number of the attempt. */
+function startAgent(dockerRun: string, { imageArch = 'arm64', callsByName = true } = {}) {
+  const definitions = text('user-data.sh').split(/^\($/m)[0]!;
+  const script = `${definitions}
+    docker() { case $1 in image) echo ${imageArch} ;; version) echo arm64 ;; run) ${dockerRun} ;; esac; }
+    sleep() { :; }; configure_firewall() { :; }; define_container() { :; }; is_crashing() { false; }
+    start_container() { echo "calls by name: $by_name"; }
+    by_name=${callsByName} name=i-1 address=10.0.0.1 attempt=1
+    set -euo pipefail; define_constants; start_agent`;
+  return spawnSync('bash', ['--norc', '-c', script], { encoding: 'utf8', env: { PATH: process.env['PATH'] } });
+}
+
+test.each([1, 125, 127])('a temporary error of Docker with the exit code %d leaves calls by name on', (code) => {
+  const result = startAgent(`((attempt > 1)) || return ${code}; echo /usr/local/bin/portolan-drop-root`);
+  expect(result).toMatchObject({ status: 0, stdout: expect.stringContaining('calls by name: true') });
+});
+
+test('an image without portolan-drop-root starts without calls by name', () => {
+  const result = startAgent('PATH=/nonexistent /bin/sh -c "${!#}"');
+  expect(result).toMatchObject({ status: 0, stdout: expect.stringMatching(/too old.*\ncalls by name: false/) });
+});
+
+test.each([true, false])('a wrong architecture is named and fails the setup (calls by name: %s)', (callsByName) => {
+  const result = startAgent('echo exec format error >&2; return 255', { imageArch: 'amd64', callsByName });
+  expect(result).toMatchObject({ status: 1, stdout: '' });
+  expect(result.stderr).toContain('exec format error\nportolan: cannot run the amd64 image on this arm64 instance');
+});
+
+test('an image of another architecture starts if the instance can emulate it', () => {
+  expect(startAgent('echo /usr/local/bin/portolan-drop-root', { imageArch: 'amd64' }).status).toBe(0);
+});
