@@ -60,7 +60,7 @@ function zsh(nodes: readonly CompletionNode[]): string {
     return `    ${quote(name)}) _portolan_items=(${items.join(' ')}) ;;`;
   });
   return `#compdef portolan
-# zsh completion for portolan: source this file after compinit, or save it in a directory of $fpath as _portolan.
+# zsh completion for portolan: source this file, or save it in a directory of $fpath as _portolan.
 _portolan_node() {
   case $1 in
 ${cases.join('\n')}
@@ -73,6 +73,8 @@ ${walk('words', 'CURRENT', 2)}
   _describe -o portolan _portolan_items
   _files
 }
+# The default configuration of macOS does not load the completion system.
+(( $+functions[compdef] )) || { autoload -Uz compinit && compinit -i; }
 compdef _portolan portolan
 `;
 }

@@ -65,5 +65,7 @@ export function needsShell(text: string): boolean {
 
 /** Quotes a value as one shell word. */
 export function shellQuote(value: string): string {
-  return /^[\w./:=,@%+-]+$/.test(value) ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
+  // zsh replaces `=name` with the path of a program, in an assignment also after a colon.
+  const isPlain = /^[\w./:=,@%+-]+$/.test(value) && !/(?:^|:)=/.test(value);
+  return isPlain ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
 }
