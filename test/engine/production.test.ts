@@ -33,7 +33,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     calls.filter((call) => call.lookupError ?? call.connectionError);
   const type = (commands: string): Promise<string> => deployment.workstation.type(commands);
   const fromManual = (page: string, heading: string, block = 0): Promise<string> =>
-    type(deployment.workstation.printedCommandsOf(page, heading, block));
+    deployment.workstation.paste(deployment.workstation.printedCommandsOf(page, heading, block));
   const onEachHost = (...args: string[]): Promise<string[]> =>
     Promise.all(deployment.hosts.map((host) => host.docker(...args)));
   /** Lists the application's containers on each host, with the time of their last start. */

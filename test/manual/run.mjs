@@ -1,7 +1,7 @@
 // Tests the manual as a new user would, in empty folders and without root. `run.mjs pages` runs the commands in the
 // README and docs/ from a clone, and `run.mjs packages` installs Portolan from git and from tarballs. When started as
 // root, it switches to an unprivileged user and runs the agents in a separate network namespace, because they use the
-// default ports. It requires git, npm, dig and the npm registry. The blocks of one page share a shell and a running
+// default ports. It requires git, npm, dig, zsh and the npm registry. The blocks of one page share a shell and a running
 // agent. The marker before each block specifies how it is run (manual-blocks.mjs).
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
+const pasteIntoZsh = join(repository, 'test/helpers/paste-into-zsh.sh');
 /** The UID and GID of the standard unprivileged account. */
 const unprivilegedId = 65_534;
 const isRoot = process.getuid() === 0;
@@ -38,10 +39,10 @@ const env = {
 
 const emptyFolder = (name) => mkdtempSync(join(home, `${name}-`));
 
-/** Runs a shell script as the unprivileged user and prints the result. The script's output is shown on failure. */
+/** Pastes a script into zsh as the unprivileged user and prints the result. The script's output is shown on failure. */
 function step(what, script, { cwd = emptyFolder('step'), expected = /^/, prints = [] } = {}) {
   const started = Date.now();
-  const { status, stdout, stderr } = spawnSync('sh', ['-ec', script], {
+  const { status, stdout, stderr } = spawnSync(pasteIntoZsh, [script], {
     cwd,
     env,
     encoding: 'utf8',
@@ -116,7 +117,7 @@ async function withAgent(command, cwd, work) {
 }
 
 async function runFromSource() {
-  const [start, install] = ['README.md', 'docs/installation.md'].map(
+  const [start, install, prepareEcs] = ['README.md', 'docs/installation.md', 'ecs/README.md'].map(
     (page) =>
       commandBlocks(readFileSync(join(clone, page), 'utf8')).find(({ detail }) => detail === 'test/manual/run.mjs')
         .code,
@@ -128,6 +129,10 @@ async function runFromSource() {
   const script = `cp -r ${clone} portolan && cd portolan\n${start}`;
   await withAgent(script, folder, () => {
     step('README: run from source', commands, { cwd: join(folder, 'portolan'), expected: /Docker daemon/ });
+  });
+  step('ecs/README.md: the preparation', `${prepareEcs}\nls template.yaml && portolan version`, {
+    cwd: join(folder, 'portolan'),
+    expected: version,
   });
 }
 

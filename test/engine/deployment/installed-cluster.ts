@@ -76,7 +76,8 @@ export class InstalledCluster {
   /** Runs the commands below a heading of the guide to these commands. */
   follow(heading: string): Promise<string> {
     const text = readFileSync(join(repository, 'docs/guides/daily-commands.md'), 'utf8');
-    return this.type(commandBlocks(text.split(`## ${heading}`)[1]!)[0]!.code);
+    const { code } = commandBlocks(text.split(`## ${heading}`)[1]!)[0]!;
+    return this.#workstation.paste(`PATH=${this.#bin}:$PATH; ${code}`);
   }
 
   /** Starts one command on the workstation. It replaces the shell, so it receives the signals to the process. */

@@ -23,7 +23,7 @@ describe.skipIf(skipReason !== undefined)('a writable relative path', { timeout 
   let release: Release;
   let directory: string;
   const type = (commands: string): Promise<string> =>
-    cluster.workstation.type(`exec 2>&1; cd ${directory}
+    cluster.workstation.paste(`exec 2>&1; cd ${directory}
       portolan() { ${process.execPath} ${release.directory}/dist/portolan.js "$@"; }
       ${commands}`);
   const rows = (): Promise<string> => type('portolan app exec db cat /data/rows');

@@ -116,7 +116,7 @@ export class Deployment {
 
   /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
   async rollOut(version = webVersions[++this.#rollouts % webVersions.length]!): Promise<void> {
-    await this.workstation.type(
+    await this.workstation.paste(
       this.workstation.printedCommandsOf('tutorial-cluster.md', '5. ').replace('1.29', version),
     );
   }

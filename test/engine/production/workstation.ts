@@ -8,10 +8,12 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { installPackage } from '../../helpers/installed-package.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
+import { pasteIntoZsh } from '../../helpers/zsh.ts';
 import { dockerEnv, Machine, type MachineOptions, type Switch } from './machine.ts';
 import { WorkstationAccount } from './workstation-account.ts';
 
 const run = promisify(execFile);
+const bash = ['bash', '-eo', 'pipefail', '-c'];
 
 /** The ordinary user that the workstation logs in as. Its group owns each host's Docker socket. */
 const login = { name: 'operator', id: 22_022 };
@@ -83,10 +85,19 @@ export class Workstation {
     };
   }
 
-  /** Runs commands and stops at the first error. @returns their standard output. */
-  async type(commands: string, timeoutMs = 600_000): Promise<string> {
+  /** Runs commands in Bash and stops at the first error. @returns their standard output. */
+  type(commands: string, timeoutMs?: number): Promise<string> {
+    return this.#run(bash, commands, timeoutMs);
+  }
+
+  /** Like {@link type}, in an interactive zsh. Use it for the commands of the manual and of printed advice. */
+  paste(commands: string): Promise<string> {
+    return this.#run([pasteIntoZsh], commands);
+  }
+
+  async #run(shell: readonly string[], commands: string, timeoutMs = 600_000): Promise<string> {
     const options = { cwd: this.#workingDirectory, env: this.#env, timeout: timeoutMs };
-    const running = run(...this.#prepareShell(commands), options);
+    const running = run(...this.#prepareShell(shell, commands), options);
     running.child.stdin?.end();
     try {
       return (await running).stdout.trim();
@@ -98,7 +109,7 @@ export class Workstation {
 
   /** Starts commands in a new process group, for a test that sends them input or signals. */
   start(commands: string): ChildProcessWithoutNullStreams {
-    return spawn(...this.#prepareShell(commands), {
+    return spawn(...this.#prepareShell(bash, commands), {
       cwd: this.#workingDirectory,
       env: this.#env,
       detached: true,
@@ -134,13 +145,13 @@ export class Workstation {
 
   /** Runs one command block of a numbered step of the cluster tutorial. It needs {@link installCommand}. */
   follow(step: number, block = 0): Promise<string> {
-    return this.type(this.printedCommandsOf('tutorial-cluster.md', `${step}. `, block));
+    return this.paste(this.printedCommandsOf('tutorial-cluster.md', `${step}. `, block));
   }
 
-  #prepareShell(commands: string): [program: string, args: string[]] {
+  #prepareShell(shell: readonly string[], commands: string): [program: string, args: string[]] {
     this.#account.takeOwnership(this.#ownDirectories);
     const [program, ...args] = [...this.onLan, ...this.#account.prefix];
-    return [program, [...args, 'bash', '-eo', 'pipefail', '-c', commands]];
+    return [program, [...args, ...shell, commands]];
   }
 }
 

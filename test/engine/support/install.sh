@@ -17,7 +17,8 @@ command -v mmdebstrap >/dev/null 2>&1 || missing="$missing mmdebstrap"
 # The workstation script is checked with ShellCheck, and reaches its hosts over SSH.
 command -v shellcheck >/dev/null 2>&1 || missing="$missing shellcheck"
 [ -x /usr/sbin/sshd ] || missing="$missing openssh-server"
-# The workstation has the awk and the tar of BSD.
+# The workstation has zsh, and the awk and the tar of BSD.
+command -v zsh >/dev/null 2>&1 || missing="$missing zsh"
 command -v original-awk >/dev/null 2>&1 || missing="$missing original-awk"
 command -v bsdtar >/dev/null 2>&1 || missing="$missing libarchive-tools"
 # Deployments pull from a registry that needs a login, and must work with a login shell that is not a POSIX shell.
