@@ -56,8 +56,7 @@ function installPackages() {
   const lockFile = ['package-lock.json', 'package.json'].map((file) => join(root, file)).find(existsSync);
   const lockHash = createHash('sha256').update(readFileSync(lockFile)).digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lockHash) return;
-  // `npm ci` is not used, because it requires the lock file to list every platform-specific package, and the registry
-  // does not provide all of them.
+  // `npm ci` is not used, because it requires a lock file.
   // Some options below repeat .npmrc, because the packed archive does not include that file. The other options override
   // settings that this script inherits from `npm install -g` and `npm pack`.
   run('Installing packages', 'npm', [
