@@ -260,7 +260,8 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       await compose('rm', '--stop', '--force', '--volumes', 'a');
       await up({ ...firstWithVolume, a: { ...firstWithVolume.a, command: `${command} -retry-join=b` } });
       await expectKey();
-      expect(await logOf('a')).not.toContain('data_directory_unused');
+      const warnings = (await logOf('a')).match(/.*data_directory_unused.*/g);
+      expect(warnings).toEqual([expect.stringContaining('Too few servers have their own volume')]);
     });
   });
 
