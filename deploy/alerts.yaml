@@ -151,6 +151,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.instance }} has repaired its Raft log"
           description: Something has emptied or deleted its *.log files. Exclude the data directory from clean-ups.
+      - alert: PortolanRaftFilesRenamed
+        expr: consul_agent_problems{code="raft_files_renamed"} > 0
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Server {{ $labels.instance }} has renamed log files that it cannot use"
+          description: "They may have writes that the cluster lacks. `portolan doctor` on this host names them."
       - alert: PortolanPublicAddress
         expr: consul_agent_problems{code="public_address"} > 0
         for: 5m

@@ -1,6 +1,6 @@
 // Damages the log of a single server, and lets version 0.7.0 open the repaired directory. simulation/damaged-files covers
 // all files and kinds of damage, and chaos/damaged-files has the histories of three servers.
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type HttpTarget, saveSnapshot } from '../helpers/agents/bulk-keys.ts';
@@ -102,4 +102,37 @@ test('a single server that has lost its ACL tokens allows no bootstrap until the
   expect(secured.log).toContain('accept-loss-');
   await acceptLoss(securedTarget, problem);
   expect(await bootstrap()).toBe(200);
+});
+
+/** Runs a shell command in the data directory. */
+function runInDataDirectory(command: string): void {
+  execFileSync('sh', ['-ec', command], { cwd: agent.dataDir });
+}
+
+test('a log that is decompressed after newer writes prevents the start until the operator chooses', async () => {
+  await agent.stop('SIGTERM');
+  runInDataDirectory('gzip raft/log/*.log');
+  await agent.start();
+  await writeNumberedKeys(target, 'all/later', 60);
+  const { remedy } = await waitForProblem(target, 'raft_entries_lost');
+  expect(remedy).toContain('do not put them back');
+  expect(remedy).toContain(`docker exec -u ${process.getuid!()} CONTAINER`);
+  await agent.stop('SIGTERM');
+  runInDataDirectory('gunzip -f raft/log/*.gz');
+  await expect(agent.start()).rejects.toThrow('different histories');
+  const newerFiles = /move these out instead: (.*?), and (\S+) if it exists/.exec(agent.log)!.slice(1);
+  runInDataDirectory(`mv ${newerFiles.join(' ')} ..`);
+  await agent.start();
+  expect([await countKeys(target, 'all/recent'), await countKeys(target, 'all/later')]).toEqual([30, 0]);
+});
+
+test('an archive that is unpacked over a running server takes effect at the next start', async () => {
+  await agent.stop('SIGTERM');
+  runInDataDirectory('tar -cf ../copy.tar .');
+  await agent.start();
+  await writeNumberedKeys(target, 'all/later', 5);
+  runInDataDirectory('tar -xf ../copy.tar');
+  expect((await waitForProblem(target, 'disk_failure')).remedy).toContain('The next start uses the new files');
+  await agent.restart();
+  expect([await countKeys(target, 'all'), await listRaftProblems()]).toEqual([50, []]);
 });

@@ -18,11 +18,17 @@ const outcomes = [
   'move the directory',
   'recover with peers.json',
   'replace a server',
+  'put files back on a stopped server',
+  'put files back on a running server',
+  'unpack on a stopped server',
+  'unpack on a running server',
+  'keep the newer history',
+  'renamed file',
 ];
 
 test(
   `no read is wrong, and no write that the files prove is lost without a report (${seeds.length} seeds)`,
-  // Each seed takes about 0.4 s, and a slow machine may take many times that.
+  // Each seed takes about 0.7 s, and a slow machine may take many times that.
   { tags: 'ci', timeout: 60_000 + seeds.length * 10_000 },
   async () => {
     const events = new Set<string>();

@@ -69,6 +69,7 @@ export async function openRaftBacking(options: RaftBackingOptions): Promise<LogB
     nodeId: id,
     lan,
     dataDir: config.dataDir ?? '',
+    userId: process.getuid?.(),
     bootstrapExpect: config.server.bootstrapExpect,
     electionTimeoutMs: timing.electionTimeoutMs,
     describeError: goNetError,

@@ -6,6 +6,8 @@
 export interface DiskFile {
   /** Bytes in the file. */
   size(): Promise<number>;
+  /** The inode number. A later file can reuse it, and some file systems change it while the file is closed. */
+  inode(): Promise<bigint>;
   /** At most `length` bytes from `position`; fewer at the end of the file. */
   read(position: number, length: number): Promise<Uint8Array>;
   /**

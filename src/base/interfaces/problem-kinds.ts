@@ -154,6 +154,13 @@ const kinds = {
     affectsCalls: 'none',
     isAdvisory: true,
   },
+  /** A server has renamed log files that it cannot use. The subject is the data directory. */
+  raft_files_renamed: {
+    title: 'Unused Raft log files were renamed',
+    severity: 'warning',
+    affectsCalls: 'none',
+    isAdvisory: true,
+  },
   /** The services have a detected public address, although other hosts have private ones. */
   public_address: {
     title: 'Services use a public address',

@@ -30,6 +30,7 @@ export {
   LogCorruptionError,
   type LogStore,
   recoveryAdvice,
+  replacedFileCode,
   type SnapshotMeta,
   type SnapshotStore,
 } from './storage/store-interfaces.ts';

@@ -4,19 +4,24 @@
  * snapshot, writes the later entries to a new file, and removes the damaged files last. The same steps replace a deleted
  * snapshot.
  */
-import { type Clock, type Logger, sleep } from '../../base/interfaces/index.ts';
+import { type Clock, type Logger, sleep, type Timer } from '../../base/interfaces/index.ts';
 import type { Applier } from './applier.ts';
 import type { RaftEvent } from './core/actions.ts';
 import type { RaftCore } from './core/core.ts';
 import { RaftError, rejectionError } from './errors.ts';
 import type { Futures } from './futures.ts';
-import { comparePositions } from './log-entry.ts';
 import type { Snapshotter } from './snapshotter.ts';
 import { diskFailureOf } from './storage/disk-error-retry.ts';
 import type { RaftStores } from './storage/store-interfaces.ts';
 
 /** The pause before another attempt, in ms. It lets the state machine apply entries, or another snapshot finish. */
 const retryMs = 100;
+/** How long a stop waits for a failed disk, in ms. The disk monitor repeats each failed operation within that time. */
+const stopGraceMs = 1_500;
+/** A stop no longer waits for a snapshot that has made no progress for this many ms, because the disk hangs. */
+const stalledSnapshotMs = 10_000;
+/** The interval at which a stop decides whether to keep waiting, in ms. */
+const stopPollMs = 100;
 
 export interface LogRepairOptions extends Pick<RaftStores, 'log' | 'snapshots' | 'monitor'> {
   readonly clock: Clock;
@@ -58,14 +63,37 @@ export class LogRepair {
     return this.#checking;
   }
 
-  /** Returns whether the snapshot that the log continues has been deleted. An error proves nothing. */
+  /**
+   * Runs the last check before a stop. A disk failure does not end it at once, because the clean-up that has damaged the
+   * files may also have freed the disk.
+   */
+  async checkBeforeStop(): Promise<void> {
+    const { clock, monitor } = this.#options;
+    if (monitor === undefined) return;
+    let timer: Timer | undefined;
+    const givenUp = new Promise<void>((resolve) => {
+      const poll = (): void => {
+        if (monitor.failure !== undefined && !this.#isSavingState) resolve();
+        else timer = clock.after(stopPollMs, poll);
+      };
+      timer = clock.after(stopGraceMs, poll);
+    });
+    await Promise.race([this.check().catch(() => undefined), givenUp]);
+    timer?.cancel();
+  }
+
+  /** The monitor reports a failure until a repeated snapshot is complete, which takes long for a large state. */
+  get #isSavingState(): boolean {
+    const { clock, snapshotter } = this.#options;
+    const { progressAtMs } = snapshotter;
+    return this.isPending && progressAtMs !== undefined && clock.monotonicMs() - progressAtMs < stalledSnapshotMs;
+  }
+
+  /** Returns whether a file of the snapshot that the log continues was deleted or cut. An error proves nothing. */
   async #isSnapshotMissing(): Promise<boolean> {
     const { snapshot } = this.#options.core;
     if (snapshot.index === 0) return false;
-    const isMissing = async (): Promise<boolean> => {
-      const stored = await this.#options.snapshots.positions().catch(() => [snapshot]);
-      return stored.every((position) => comparePositions(position, snapshot) < 0);
-    };
+    const isMissing = async (): Promise<boolean> => !(await this.#options.snapshots.covers(snapshot).catch(() => true));
     if (!(await isMissing())) return false;
     // A missing Raft directory is listed as empty too, and this call waits until it is back.
     await this.#options.log.checkFiles();

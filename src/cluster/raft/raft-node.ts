@@ -86,6 +86,8 @@ export interface RaftHealth {
   readonly isRepairPending: boolean;
   /** When this server last repaired the files of its log, in monotonic ms. */
   readonly repairedAtMs: number | undefined;
+  /** The names of the files in the log's folder that were kept instead of being deleted or cut. */
+  readonly keptFiles: readonly string[];
 }
 
 /** The log message for a rejected request that violates the Raft protocol. */
@@ -261,6 +263,7 @@ export class RaftNode {
       loss: lossStatus && lossRecord && { ...lossStatus, acceptanceFile: acceptanceFileOf(lossRecord) },
       isRepairPending: this.#repair.isPending,
       repairedAtMs: this.#repair.repairedAtMs,
+      keptFiles: this.#options.log.keptFiles,
     };
   }
 
@@ -446,7 +449,7 @@ export class RaftNode {
     this.#closing ??= (async () => {
       const { transport, log, stable, commitRecord, lossFile, monitor } = this.#options;
       // A clean-up of log files is often followed by a restart, and the memory then has the only copy of the state.
-      if (this.#stopped === undefined) await monitor?.unlessFailed(this.#repair.check().catch(() => undefined));
+      if (this.#stopped === undefined) await this.#repair.checkBeforeStop();
       if (this.#repair.isPending) this.#options.logger.error('stopping before the damaged raft files are repaired');
       this.#stop(shutdownError());
       await transport.close();

@@ -19,7 +19,7 @@ import type { RaftOptions } from './options.ts';
 import { sliceSnapshotStream } from './time-sliced-restore.ts';
 import type { StateMachine } from './state-machine.ts';
 import { type DiskFailure, diskFailureOf } from './storage/disk-error-retry.ts';
-import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/store-interfaces.ts';
+import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/store-interfaces.ts';
 
 /** The highest snapshot version that can be installed. */
 export const snapshotVersionMax = 1;
@@ -41,6 +41,7 @@ export interface SnapshotterOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly snapshots: SnapshotStore;
+  readonly log: Pick<LogStore, 'assertNotReplaced'>;
   readonly stateMachine: StateMachine;
   /** A read-only view of the core. */
   readonly core: Pick<RaftCore, 'last' | 'snapshot' | 'termOf'>;
@@ -57,6 +58,7 @@ export class Snapshotter {
   readonly #logSize: LogSizeMarks;
   #timer: Timer | undefined;
   #isTaking = false;
+  #progressAtMs = 0;
   #isInstalling = false;
   #isStopped = false;
   #lastFailure: { readonly failure: DiskFailure; readonly atMs: number } | undefined;
@@ -76,6 +78,11 @@ export class Snapshotter {
     const isRecent =
       last !== undefined && clock.monotonicMs() - last.atMs < failureIntervals * timing.snapshotIntervalMs;
     return isRecent ? last.failure : undefined;
+  }
+
+  /** When the snapshot that is being taken last made progress, in monotonic ms. It is undefined if there is none. */
+  get progressAtMs(): number | undefined {
+    return this.#isTaking ? this.#progressAtMs : undefined;
   }
 
   /** Starts the timer that takes a snapshot whenever one is due. */
@@ -152,6 +159,7 @@ export class Snapshotter {
   async #take(afterIndex: number): Promise<SnapshotMeta> {
     if (this.#isTaking) throw new RaftError('snapshot-in-progress', 'another snapshot is in progress');
     this.#isTaking = true;
+    this.#progressAtMs = this.#options.clock.monotonicMs();
     try {
       const { point, chunks } = await this.capture(afterIndex);
       const meta = await this.#store(point, (sink) => this.#writeSliced(chunks, sink));
@@ -238,8 +246,11 @@ export class Snapshotter {
   async #store(point: SnapshotPoint, write: (sink: SnapshotSink) => Promise<void>): Promise<SnapshotMeta> {
     let sink: SnapshotSink | undefined;
     try {
+      // At the next start, a new snapshot would take precedence over a log that the operator has restored.
+      this.#options.log.assertNotReplaced();
       sink = await this.#options.snapshots.create(point);
       await write(sink);
+      this.#options.log.assertNotReplaced();
       const meta = await sink.commit();
       this.#lastFailure = undefined;
       this.#logSize.snapshotStored(meta.Size);
@@ -270,7 +281,8 @@ export class Snapshotter {
     let beganMs = clock.monotonicMs();
     for await (const chunk of chunks) {
       await sink.write(chunk);
-      if (clock.monotonicMs() - beganMs < snapshotSliceMs) continue;
+      this.#progressAtMs = clock.monotonicMs();
+      if (this.#progressAtMs - beganMs < snapshotSliceMs) continue;
       await sleep(clock, 0);
       beganMs = clock.monotonicMs();
     }

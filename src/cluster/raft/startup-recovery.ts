@@ -46,6 +46,9 @@ export async function recover(stores: RecoveryOptions): Promise<Recovered> {
   const loss = await findLoss(stores, last, hard);
   // The loss is saved first, because the following changes remove some of its evidence.
   if (lossFile !== undefined && loss !== lossFile.recovered) await finish(lossFile.write(loss));
+  // A log that was put back can have entries without which the cluster has continued, and a leader would replace them.
+  const mayHaveReturned = lossFile?.recovered !== undefined || last.term < (loss?.awaited?.term ?? 0);
+  if (!isLogUsable || mayHaveReturned) log.preserveFiles();
   if (log.isDamaged) {
     logger.warn('files in raft/log are damaged; keeping the entries that continue the snapshot', {
       last_index: last.index,
@@ -106,7 +109,11 @@ function positionOf(entry: LogEntry): LogPosition {
  */
 async function continues(log: LogStore, position: LogPosition): Promise<boolean> {
   if (log.lastIndex === 0) return false;
-  if (log.firstIndex === position.index + 1) return true;
+  if (log.firstIndex === position.index + 1) {
+    // An entry of an earlier term belongs to a log that the snapshot has replaced.
+    const [first] = await log.read(log.firstIndex, log.firstIndex, 0);
+    return first!.Term >= position.term;
+  }
   if (log.lastIndex < position.index) return false;
   const [entry] = await log.read(position.index, position.index, 0);
   return entry!.Term === position.term;

@@ -1,10 +1,19 @@
-/** Explains damage to a server's Raft files to the operator: lost entries, and a log that was repaired. */
+/** Explains damage to a server's Raft files to the operator: lost entries, and a log that was repaired or replaced. */
 import type { ProblemReport } from '../../base/interfaces/index.ts';
 import { shellQuote } from '../../base/lib/index.ts';
 import { type IndexRange, type RaftHealth, recoveryAdvice } from '../raft/index.ts';
 
 /** How long a repair is reported, in ms. An operator then sees the result of a nightly clean-up on the next day. */
 const repairReportMs = 24 * 60 * 60 * 1000;
+
+/** The number of kept files that a report names. */
+const namedFilesMax = 5;
+
+/** The advice for a running server whose log another program has replaced. */
+export const replacedLogAdvice =
+  'The next start uses the new files. First save the current state with "portolan snapshot save -stale - > FILE" on ' +
+  'this server, because its memory may have the only copy. Then stop it. If you have unpacked a copy of the data ' +
+  'directory, move all contents of the directory elsewhere and unpack the copy again. Then start the server.';
 
 /** The advice for a server that cannot repair its damaged files. */
 export const unsavedStateAdvice =
@@ -15,6 +24,8 @@ type Loss = NonNullable<RaftHealth['loss']>;
 
 export interface DamageContext {
   readonly dataDir: string;
+  /** The user that the agent runs as. It is undefined on a system without user IDs. */
+  readonly userId: number | undefined;
   /** Returns the node name of the server with this ID. */
   readonly nameOf: (id: string) => string;
 }
@@ -22,7 +33,7 @@ export interface DamageContext {
 /** Explains why a server that waits for lost entries has no leader. Returns undefined if it waits for none. */
 export function explainMissingEntries(
   loss: Loss | undefined,
-  { dataDir, nameOf }: DamageContext,
+  context: DamageContext,
 ): Pick<ProblemReport, 'cause' | 'remedy'> | undefined {
   if (loss?.missing === undefined) return undefined;
   const { unheard, areVotersKnown } = loss.missing;
@@ -33,31 +44,31 @@ export function explainMissingEntries(
     return {
       cause: `${cause} The list of the servers was lost too.`,
       remedy:
-        'If files of raft/log were only moved or compressed, stop this server and put them back. ' +
+        'If files of raft/log were only moved or compressed, stop this server and put them back with the same owner. ' +
         `Start the other servers, and this one repairs itself. If none of them has the data, ${recoveryAdvice}.`,
     };
   }
-  const holders = unheard.map(({ ID, Address }) => `${nameOf(ID)} at ${Address}`).join(', ');
+  const holders = unheard.map(({ ID, Address }) => `${context.nameOf(ID)} at ${Address}`).join(', ');
   return {
     cause: unheard.length === 0 ? cause : `${cause} These voters may still have them: ${holders}.`,
     remedy:
       'Start the other voters with their data directories, and this server repairs itself. Only if their data is gone ' +
-      `for good, accept the loss by creating a file on this server: ${acceptanceCommand(loss, dataDir)}`,
+      `for good, accept the loss by creating ${describeAcceptanceFile(loss, context)}`,
   };
 }
 
 /** Reports the entries without which the cluster has continued. */
-export function lostEntryProblems(loss: Loss | undefined, { dataDir }: DamageContext): readonly ProblemReport[] {
+export function lostEntryProblems(loss: Loss | undefined, context: DamageContext): readonly ProblemReport[] {
   if (loss?.lost === undefined) return [];
   const { from, through } = loss.lost;
   const cause =
     `The Raft files of this server have lost ${describeRange(loss.lost)}, and no other voter had a copy. The cluster ` +
     'has continued without these writes, although they may have been acknowledged.';
   const remedy =
-    'If files of raft/log were only moved or compressed, stop this server at once and put them back, which discards ' +
-    'newer writes. If a backup is newer than the remaining data, restore it with "portolan snapshot restore - < FILE". Otherwise ' +
-    'repeat the lost writes. Usual causes are a clean-up of *.log files, or a copy of a running server. To clear this ' +
-    `problem, create a file on this server: ${acceptanceCommand(loss, dataDir)}`;
+    'If a backup is newer than the remaining data, restore it with "portolan snapshot restore - < FILE". Otherwise ' +
+    'repeat the lost writes. Keep any moved or compressed files of raft/log, but do not put them back, because they ' +
+    'contradict the newer writes. Usual causes are a clean-up of *.log files, or a copy of a running server. To clear this ' +
+    `problem, create ${describeAcceptanceFile(loss, context)}`;
   return [{ code: 'raft_entries_lost', subject: `${from}-${through}`, cause, remedy }];
 }
 
@@ -76,10 +87,28 @@ export function repairProblems(
   return [{ code: 'raft_log_damaged', subject: dataDir, cause, remedy }];
 }
 
+export function keptFileProblems(names: readonly string[], { dataDir }: DamageContext): readonly ProblemReport[] {
+  if (names.length === 0) return [];
+  const more = names.length > namedFilesMax ? ` and ${names.length - namedFilesMax} more` : '';
+  const cause =
+    `This server has found log files that do not fit its other data, and has renamed them in ${dataDir}/raft/log: ` +
+    `${names.slice(0, namedFilesMax).join(', ')}${more}. They were put back, or remain from damage or a crash, and ` +
+    'may have writes that the current state lacks.';
+  const remedy =
+    'If you wanted to restore a copy of the data directory, stop the server and unpack the copy into an empty ' +
+    'directory. Otherwise, move the renamed files elsewhere, which ends this warning. The server does not need them.';
+  return [{ code: 'raft_files_renamed', subject: dataDir, cause, remedy }];
+}
+
 function describeRange({ from, through }: IndexRange): string {
   return from === through ? `the log entry ${from}` : `the log entries ${from} to ${through}`;
 }
 
-function acceptanceCommand({ acceptanceFile }: Loss, dataDir: string): string {
-  return `touch ${shellQuote(`${dataDir}/raft/${acceptanceFile}`)}`;
+/** It names the user, because root cannot write to the directory in a container without the capability DAC_OVERRIDE. */
+function describeAcceptanceFile({ acceptanceFile }: Loss, { dataDir, userId }: DamageContext): string {
+  const how =
+    userId === undefined
+      ? ''
+      : `. Run this after "docker exec -u ${userId} CONTAINER", or with sudo if the agent is not in a container`;
+  return `a file on this server${how}: touch ${shellQuote(`${dataDir}/raft/${acceptanceFile}`)}`;
 }

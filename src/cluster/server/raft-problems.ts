@@ -7,14 +7,24 @@ import {
   type Timer,
 } from '../../base/interfaces/index.ts';
 import { missingVotersTexts } from '../../base/model/index.ts';
-import { type DiskFailure, quorumOf, type RaftHealth, type RaftNode, recoveryAdvice, votersOf } from '../raft/index.ts';
+import {
+  type DiskFailure,
+  quorumOf,
+  type RaftHealth,
+  type RaftNode,
+  recoveryAdvice,
+  replacedFileCode,
+  votersOf,
+} from '../raft/index.ts';
 import { isAlive, type LanServers, raftAddress } from './lan-servers.ts';
 import { separateClustersRemedy } from './leader/foreign-server-detection.ts';
 import {
   type DamageContext,
   explainMissingEntries,
+  keptFileProblems,
   lostEntryProblems,
   repairProblems,
+  replacedLogAdvice,
   unsavedStateAdvice,
 } from './raft-damage-problems.ts';
 
@@ -60,6 +70,7 @@ export interface RaftProblemsOptions {
   readonly nodeId: string;
   readonly lan: LanServers;
   readonly dataDir: string;
+  readonly userId: DamageContext['userId'];
   /** The number of servers that a new cluster waits for, or 0. */
   readonly bootstrapExpect: number;
   readonly electionTimeoutMs: number;
@@ -83,7 +94,7 @@ export class RaftProblems {
   constructor(options: RaftProblemsOptions) {
     this.#options = options;
     this.#reported = new ReportedProblems(options.problems);
-    this.#damageContext = { dataDir: options.dataDir, nameOf: (id) => this.#nameOf(id) };
+    this.#damageContext = { dataDir: options.dataDir, userId: options.userId, nameOf: (id) => this.#nameOf(id) };
   }
 
   start(): void {
@@ -104,6 +115,7 @@ export class RaftProblems {
       ...(faults.length > 0 ? faults : this.#ownLagProblems()),
       ...lostEntryProblems(health.loss, this.#damageContext),
       ...repairProblems(health.repairedAtMs, clock.monotonicMs(), this.#damageContext),
+      ...keptFileProblems(health.keptFiles, this.#damageContext),
       ...this.#peerProblems(health),
       ...this.#followerLagProblems(health),
       ...this.#leaderProblems(health),
@@ -121,7 +133,8 @@ export class RaftProblems {
         ? `This server cannot write a snapshot (${failure.message}), so it cannot compact its log or catch up from one.`
         : `This server cannot write its Raft log (${failure.message}). It cannot be leader, vote or store writes, but it ` +
           'still serves stale reads and DNS.';
-    const remedy = isRepairPending ? `${unsavedStateAdvice} ${diskRemedy(failure)}` : diskRemedy(failure);
+    const mustKeepRunning = isRepairPending && failure.code !== replacedFileCode;
+    const remedy = mustKeepRunning ? `${unsavedStateAdvice} ${diskRemedy(failure)}` : diskRemedy(failure);
     return [{ code: 'disk_failure', subject: this.#options.dataDir, cause, remedy }];
   }
 
@@ -310,6 +323,7 @@ export class RaftProblems {
 }
 
 function diskRemedy({ code }: DiskFailure): string {
+  if (code === replacedFileCode) return replacedLogAdvice;
   if (fullDiskCodes.has(code)) {
     return 'Free space on the volume or enlarge it, but delete nothing in the raft directory. The server resumes by itself.';
   }

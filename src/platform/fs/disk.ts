@@ -83,6 +83,10 @@ class NodeFile implements DiskFile {
     return (await onDisk(() => this.#handle.stat())).size;
   }
 
+  async inode(): Promise<bigint> {
+    return (await onDisk(() => this.#handle.stat({ bigint: true }))).ino;
+  }
+
   async read(position: number, length: number): Promise<Uint8Array> {
     const bytes = Buffer.allocUnsafe(length);
     let filled = 0;

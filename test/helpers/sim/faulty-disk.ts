@@ -30,6 +30,8 @@ interface Change {
 }
 
 class Content {
+  static #count = 0n;
+  readonly inode = ++Content.#count;
   durable: Buffer = Buffer.alloc(0);
   current: Buffer = Buffer.alloc(0);
   pending: Change[] = [];
@@ -185,6 +187,15 @@ export class FaultyDisk {
     content.pending = [];
   }
 
+  /** Durably puts a new file at a path and creates its directories, as `tar` does. Open files keep the former one. */
+  replaceFile(path: string, bytes: Uint8Array): void {
+    this.remove(path);
+    for (let parent = dirname(path); parent !== '.'; parent = dirname(parent)) {
+      this.#changeDurably({ kind: 'set', path: parent, entry: 'directory' });
+    }
+    this.writeFile(path, bytes);
+  }
+
   /** Durably removes a file or a directory, as another program does. */
   remove(path: string): void {
     this.#removedPaths = [...this.#removedPaths, path];
@@ -259,6 +270,7 @@ export class FaultyDisk {
   #file(content: Content, durable: boolean, step: (slow: boolean) => Promise<void>): DiskFile {
     return {
       size: async () => content.current.length,
+      inode: async () => content.inode,
       read: async (position, length) => {
         await step(false);
         return Buffer.from(content.current.subarray(position, position + length));

@@ -811,6 +811,9 @@ function withoutSync(log: LogStore): LogStore {
     },
     reached: log.reached,
     rewriteFrom: (index) => log.rewriteFrom(index),
+    assertNotReplaced: () => log.assertNotReplaced(),
+    preserveFiles: () => log.preserveFiles(),
+    keptFiles: log.keptFiles,
     close: () => log.close(),
   };
 }

@@ -155,6 +155,11 @@ function hasChecksum(bytes: Buffer, offset: number): boolean {
   return offset + checksumBytes <= bytes.length && bytes.readUInt32LE(offset) === checksumBefore(bytes, offset);
 }
 
+/** Returns the position in the record, or the start of the log if the record is missing or damaged. */
+export async function readCommitPosition(disk: Disk, path: string): Promise<LogPosition> {
+  return (await readContent(disk, path).catch(() => noContent)).position;
+}
+
 async function readContent(disk: Disk, path: string): Promise<Content> {
   const file = await disk.open(path, { create: false });
   try {

@@ -1,8 +1,9 @@
 /** Opens the stores in a server's Raft directory, with one monitor for their disk. */
 import type { Clock, Disk, Logger } from '../../../base/interfaces/index.ts';
 import { logStart } from '../log-entry.ts';
-import { CommitRecord } from './commit-record.ts';
+import { CommitRecord, readCommitPosition } from './commit-record.ts';
 import { DiskErrorRetry } from './disk-error-retry.ts';
+import { assertOneHistory } from './history-check.ts';
 import { LossFile } from './loss-file.ts';
 import { hasRotatedSegment } from './segment-files.ts';
 import { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
@@ -36,7 +37,13 @@ export async function openStores(options: RaftDirectoryOptions): Promise<RaftSto
   const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
   const [newest] = await snapshots.list();
   const snapshot = newest === undefined ? logStart : { index: newest.Index, term: newest.Term };
-  const log = await SegmentedLog.open({ ...options, directory: `${directory}/log`, snapshot });
+  const committed = await readCommitPosition(disk, `${directory}/commit`);
+  const log = await SegmentedLog.open({
+    ...options,
+    directory: `${directory}/log`,
+    snapshot,
+    verify: (contents) => assertOneHistory(contents, { directory, snapshots, committed }),
+  });
   const stable = await FileStableStore.open(disk, directory, 'term', monitor);
   // If rotated files hold the whole state, the operator can put them back. Without its list of voters, the server waits
   // for that or for a leader, instead of starting an empty cluster whose writes would then be discarded.

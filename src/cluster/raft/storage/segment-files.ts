@@ -2,18 +2,24 @@
 import type { Disk, DiskFile, Logger } from '../../../base/interfaces/index.ts';
 import type { LogEntry } from '../log-entry.ts';
 import { diskFailureOf } from './disk-error-retry.ts';
+import type { LogContents } from './log-contents.ts';
 import { recreateFolder } from './recreate-folder.ts';
 import { findRecord, markType, readRecord, segmentHeader } from './segment-format.ts';
 import { LogCorruptionError, recoveryAdvice } from './store-interfaces.ts';
-import { readWholeFile } from './whole-file.ts';
 
 export interface Segment {
   readonly path: string;
   readonly firstIndex: number;
   /** The file offset of each entry's record. The entry with index `firstIndex + i` starts at `offsets[i]`. */
   readonly offsets: number[];
+  /** The checksum of each entry's record, which distinguishes it from the record of another log. */
+  readonly checksums: number[];
   /** The offset after the last record. */
   end: number;
+  /** Between `end` and this offset, the file may have the records of a failed write or of an unfinished truncation. */
+  writtenEnd: number;
+  /** The inode number of the file, unless it has no header. */
+  inode: bigint | undefined;
   /** The number of preallocated zero bytes after `end`. Full and cleanly closed segments have none. */
   preallocated: number;
 }
@@ -30,7 +36,20 @@ function segmentName(firstIndex: number): string {
 
 export function emptySegment(directory: string, firstIndex: number): Segment {
   const path = `${directory}/${segmentName(firstIndex)}`;
-  return { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
+  const end = segmentHeader.length;
+  return { path, firstIndex, offsets: [], checksums: [], end, writtenEnd: end, inode: undefined, preallocated: 0 };
+}
+
+export async function readSegmentFile(
+  disk: Disk,
+  path: string,
+): Promise<{ readonly bytes: Buffer; readonly inode: bigint }> {
+  const file = await disk.open(path, { create: false });
+  try {
+    return { bytes: asBuffer(await file.read(0, await file.size())), inode: await file.inode() };
+  } finally {
+    await file.close();
+  }
 }
 
 /** Writes the last `bytes` of a segment, removes whatever follows them, and makes the file durable. */
@@ -39,7 +58,9 @@ export async function writeEnd(disk: Disk, directory: string, segment: Segment, 
   const file = await disk.open(segment.path, { create: position === 0 });
   try {
     await file.write(bytes, position);
+    segment.inode = await file.inode();
     await file.truncate(segment.end);
+    segment.writtenEnd = segment.end;
     await file.sync();
   } finally {
     await file.close();
@@ -47,35 +68,8 @@ export async function writeEnd(disk: Disk, directory: string, segment: Segment, 
   await disk.syncDirectory(directory);
 }
 
-/**
- * Returns whether the file still has its header, its length and the records of the given entries. It is opened by its path,
- * because a file that is already open stays writable after it was moved or unmounted.
- * @throws Error with the code ENOENT if the whole Raft directory is missing.
- */
-export async function isIntact(
-  disk: Disk,
-  directory: string,
-  segment: Segment,
-  indexes: readonly number[],
-): Promise<boolean> {
-  const file = await openUnlessDeleted(disk, directory, segment.path);
-  if (file === undefined) return false;
-  try {
-    if ((await file.size()) < segment.end || !hasHeader(await file.read(0, segmentHeader.length))) return false;
-    for (const index of indexes) {
-      const offset = segment.offsets[index - segment.firstIndex];
-      if (offset === undefined) continue;
-      const end = segment.offsets[index - segment.firstIndex + 1] ?? segment.end;
-      if (readRecord(asBuffer(await file.read(offset, end - offset)), 0)?.entry.Index !== index) return false;
-    }
-    return true;
-  } finally {
-    await file.close();
-  }
-}
-
 /** Returns undefined if only the file is missing. @throws Error with the code ENOENT if the Raft directory is missing too. */
-async function openUnlessDeleted(disk: Disk, directory: string, path: string): Promise<DiskFile | undefined> {
+export async function openUnlessDeleted(disk: Disk, directory: string, path: string): Promise<DiskFile | undefined> {
   const open = (): Promise<DiskFile | undefined> =>
     disk.open(path, { create: false }).catch((error: unknown) => {
       if (diskFailureOf(error)?.code !== 'ENOENT') throw error;
@@ -118,9 +112,9 @@ export async function readEntries(
   const found: LogEntry[] = [];
   for (let i = first; i <= last; i++) {
     const offset = segment.offsets[i];
-    const entry = offset === undefined ? undefined : readRecord(bytes, offset - start)?.entry;
-    if (entry?.Index !== segment.firstIndex + i) break;
-    found.push(entry);
+    const record = offset === undefined ? undefined : readRecord(bytes, offset - start);
+    if (record === undefined || record.checksum !== segment.checksums[i]) break;
+    found.push(record.entry);
   }
   if (found.length === 0) throw damaged(segment.path, start, from);
   return found;
@@ -145,22 +139,31 @@ export function hasHeader(bytes: Uint8Array): boolean {
   return asBuffer(bytes).subarray(0, segmentHeader.length).equals(segmentHeader);
 }
 
+/** A cut leaves the start of the header, and later writes leave zeros after it. Other bytes may be a later format. */
+export function hasOtherHeader(bytes: Uint8Array): boolean {
+  const start = asBuffer(bytes).subarray(0, segmentHeader.length);
+  const keptBytes = start.findLastIndex((byte) => byte !== 0) + 1;
+  return !start.subarray(0, keptBytes).equals(segmentHeader.subarray(0, keptBytes));
+}
+
 /**
- * Reads and verifies all segments without changing them.
+ * Reads and verifies all segments without changing them, and adds their entries to `contents`.
  * @returns The segments, of which there is at least one, and the last bytes that may not have been synced.
  * @throws LogCorruptionError with the file, offset and index of the damage.
  */
 export async function loadSegments(
   disk: Disk,
   directory: string,
+  contents: LogContents,
   logger: Logger,
 ): Promise<{ readonly segments: Segment[]; readonly lastWrite: Uint8Array }> {
   const paths = await listSegments(disk, directory);
   const segments: Segment[] = [];
   let lastWrite: Uint8Array = segmentHeader;
   for (const path of paths) {
-    const loaded = await loadSegment(disk, path, path === paths.at(-1), logger);
-    const { firstIndex } = loaded.segment;
+    const firstIndex = firstIndexOf(path);
+    const segment = emptySegment(directory, firstIndex);
+    lastWrite = await loadSegment(disk, segment, path === paths.at(-1), contents, logger);
     const before = segments.at(-1);
     const expected = before === undefined ? firstIndex : before.firstIndex + before.offsets.length;
     if (firstIndex !== expected) {
@@ -169,35 +172,35 @@ export async function loadSegments(
           `${path} starts at ${firstIndex}; ${recoveryAdvice}`,
       );
     }
-    segments.push(loaded.segment);
-    lastWrite = loaded.lastWrite;
+    segments.push(segment);
   }
   if (segments.length === 0) segments.push(emptySegment(directory, 1));
   return { segments, lastWrite };
 }
 
 /**
- * Reads a whole segment without changing it. An incomplete write at the end of the last segment is ignored.
- * @returns The segment and `lastWrite`, which holds the final bytes that may not have been synced. These bytes start
+ * Fills an empty segment from its file. An incomplete write at the end of the last segment is ignored.
+ * @returns The final bytes that may not have been synced. These bytes start
  * after the last entry that the segment's records report as durable.
  */
 async function loadSegment(
   disk: Disk,
-  path: string,
+  segment: Segment,
   isLast: boolean,
+  contents: LogContents,
   logger: Logger,
-): Promise<{ readonly segment: Segment; readonly lastWrite: Uint8Array }> {
-  const firstIndex = firstIndexOf(path);
-  const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
-  const bytes = await readWholeFile(disk, path);
+): Promise<Uint8Array> {
+  const { path, firstIndex } = segment;
+  const { bytes, inode } = await readSegmentFile(disk, path);
   if (!hasHeader(bytes)) {
     // A crash while a segment is created can leave it without a header. Such a segment is the last one and has no
     // records. In any other segment, a missing header means corruption.
     if (!isLast || findRecord(bytes, 0) !== undefined) {
       throw new LogCorruptionError(`raft log: ${path} does not start with a segment header; ${recoveryAdvice}`);
     }
-    return { segment, lastWrite: segmentHeader };
+    return segmentHeader;
   }
+  segment.inode = inode;
   let confirmedIndex = 0;
   while (segment.end < bytes.length) {
     const at = segment.end;
@@ -218,13 +221,17 @@ async function loadSegment(
       }
       break;
     }
-    if (!isMark) segment.offsets.push(at);
     segment.end = record.end;
     // The durable index in a marker record is not trusted, because the marker may be part of a write whose sync failed.
-    if (!isMark) confirmedIndex = record.durableIndex;
+    if (isMark) continue;
+    confirmedIndex = record.durableIndex;
+    segment.offsets.push(at);
+    segment.checksums.push(record.checksum);
+    contents.add(path, record.entry);
   }
+  segment.writtenEnd = isLast ? bytes.length : segment.end;
   const lastWriteStart = segment.offsets[Math.max(0, confirmedIndex + 1 - firstIndex)] ?? 0;
-  return { segment, lastWrite: bytes.subarray(lastWriteStart, segment.end) };
+  return bytes.subarray(lastWriteStart, segment.end);
 }
 
 /** Returns whether a valid record after `offset` reports the entry `index` as durable. */
@@ -238,6 +245,6 @@ function isKnownDurable(bytes: Buffer, offset: number, index: number): boolean {
   return false;
 }
 
-function asBuffer(bytes: Uint8Array): Buffer {
+export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -15,7 +15,8 @@ import type { LogEntry } from '../log-entry.ts';
 export const segmentHeader: Uint8Array = Buffer.from('portolan raft 1\n');
 
 const recordMagic = 0x7c10_a3e5;
-const prefixBytes = 12;
+/** The size of a record's magic number, length and checksum. */
+export const prefixBytes = 12;
 const lengthOffset = 4;
 const checksumOffset = 8;
 const fixedPayloadBytes = 30;
@@ -60,8 +61,15 @@ function recordChecksum(bytes: Uint8Array, offset: number, end: number): number 
   );
 }
 
+/** Returns the stored checksum of the record at `offset` without verifying it, or undefined if no record starts there. */
+export function checksumAt(bytes: Buffer, offset: number): number | undefined {
+  if (offset + prefixBytes > bytes.length || bytes.readUInt32LE(offset) !== recordMagic) return undefined;
+  return bytes.readUInt32LE(offset + checksumOffset);
+}
+
 export interface SegmentRecord {
   readonly entry: LogEntry;
+  readonly checksum: number;
   /** Every entry up to this index was on the disk when the record was written. */
   readonly durableIndex: number;
   /** The offset after the record. */
@@ -76,7 +84,8 @@ export function readRecord(bytes: Buffer, offset: number): SegmentRecord | undef
   const payload = offset + prefixBytes;
   const end = payload + length;
   if (length < fixedPayloadBytes || length > recordBytesMax || end > bytes.length) return undefined;
-  if (bytes.readUInt32LE(offset + checksumOffset) !== recordChecksum(bytes, offset, end)) return undefined;
+  const checksum = bytes.readUInt32LE(offset + checksumOffset);
+  if (checksum !== recordChecksum(bytes, offset, end)) return undefined;
   const flags = bytes[payload + 25]!;
   const extensionsStart = payload + fixedPayloadBytes;
   const dataStart = extensionsStart + bytes.readUInt32LE(payload + 26);
@@ -89,6 +98,7 @@ export function readRecord(bytes: Buffer, offset: number): SegmentRecord | undef
       Data: flags & flagData ? bytes.subarray(dataStart, end) : null,
       Extensions: flags & flagExtensions ? bytes.subarray(extensionsStart, dataStart) : null,
     },
+    checksum,
     durableIndex: readUint53(bytes, payload + 16),
     end,
   };

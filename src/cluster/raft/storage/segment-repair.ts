@@ -1,8 +1,18 @@
 /** Finds the usable entries in damaged segment files, and writes them to a new file that replaces the damaged ones. */
 import type { Disk, DiskFile } from '../../../base/interfaces/index.ts';
 import type { LogEntry, LogPosition } from '../log-entry.ts';
-import { emptySegment, firstIndexOf, hasHeader, listSegments, type Segment } from './segment-files.ts';
+import type { LogContents } from './log-contents.ts';
 import {
+  emptySegment,
+  firstIndexOf,
+  hasHeader,
+  hasOtherHeader,
+  listSegments,
+  readSegmentFile,
+  type Segment,
+} from './segment-files.ts';
+import {
+  checksumAt,
   findRecord,
   markType,
   readRecord,
@@ -12,7 +22,6 @@ import {
   writeRecord,
 } from './segment-format.ts';
 import { LogCorruptionError } from './store-interfaces.ts';
-import { readWholeFile } from './whole-file.ts';
 
 /** The name of a new segment until it is complete. The next repair overwrites a file that a crash has left. */
 const temporaryName = 'repair.tmp';
@@ -26,7 +35,7 @@ export interface Salvaged {
 
 /**
  * Collects the entries that continue the snapshot from files that are damaged or that overlap, as an emptied file or an
- * interrupted repair leaves them. It changes nothing.
+ * interrupted repair leaves them. It changes nothing, and adds all entries that it finds to `contents`.
  * @returns undefined if a file has an unknown header, or if entries follow a gap in a file that has not been emptied. The
  * operator then decides about them.
  */
@@ -34,6 +43,7 @@ export async function salvageSegments(
   disk: Disk,
   directory: string,
   snapshot: LogPosition,
+  contents: LogContents,
 ): Promise<Salvaged | undefined> {
   const paths = await listSegments(disk, directory);
   const segments: Segment[] = [];
@@ -44,17 +54,19 @@ export async function salvageSegments(
   /** The highest index after a gap in a file that still has its header. */
   let strandedIndex = 0;
   for (const path of paths) {
-    const bytes = await readWholeFile(disk, path);
+    const { bytes, inode } = await readSegmentFile(disk, path);
     const wasEmptied = !hasHeader(bytes);
     if (wasEmptied && hasOtherHeader(bytes)) return undefined;
-    const segment: Segment = { ...emptySegment(directory, nextIndex), path };
+    const segment: Segment = { ...emptySegment(directory, nextIndex), path, inode, writtenEnd: bytes.length };
     for (const { offset, record } of validRecords(bytes)) {
       const { Index, Term, Type } = record.entry;
       const isEntry = Type !== markType;
+      if (isEntry) contents.add(path, record.entry);
       // An entry of an earlier term belongs to a log that the snapshot has replaced.
       if (Index < nextIndex || (isEntry && Term < snapshot.term)) continue;
       if (isEntry && Index === nextIndex) {
         segment.offsets.push(offset);
+        segment.checksums.push(record.checksum);
         segment.end = record.end;
         nextIndex++;
         continue;
@@ -71,13 +83,6 @@ export async function salvageSegments(
   return strandedIndex >= nextIndex ? undefined : { segments, reached: highest };
 }
 
-/** A cut leaves the start of the header, and later writes leave zeros after it. Other bytes may be a later format. */
-function hasOtherHeader(bytes: Buffer): boolean {
-  const start = bytes.subarray(0, segmentHeader.length);
-  const keptBytes = start.findLastIndex((byte) => byte !== 0) + 1;
-  return !start.subarray(0, keptBytes).equals(segmentHeader.subarray(0, keptBytes));
-}
-
 function* validRecords(bytes: Buffer): Generator<{ readonly offset: number; readonly record: SegmentRecord }> {
   for (let offset = findRecord(bytes, 0); offset !== undefined;) {
     const record = readRecord(bytes, offset)!;
@@ -91,6 +96,8 @@ export interface SegmentSource {
   readonly through: number;
   /** Returns one or more entries, starting at `index`. @throws LogCorruptionError */
   readonly read: (index: number) => Promise<readonly LogEntry[]>;
+  /** Called just before the new file replaces whatever is at `path`. */
+  readonly beforeReplacing: (path: string) => Promise<void>;
 }
 
 /** Writes a segment atomically, and replaces a file of the same name. The caller must sync the directory. */
@@ -109,12 +116,14 @@ export async function writeSegment(
       await appendRecords(file, segment, await source.read(source.from + segment.offsets.length));
     }
     await file.sync();
+    segment.inode = await file.inode();
   } catch (error) {
     if (!(error instanceof LogCorruptionError)) throw error;
     return { unreadableIndex: source.from + segment.offsets.length };
   } finally {
     await file.close();
   }
+  await source.beforeReplacing(segment.path);
   await disk.rename(temporary, segment.path);
   return segment;
 }
@@ -125,8 +134,11 @@ async function appendRecords(file: DiskFile, segment: Segment, entries: readonly
   for (const entry of entries) {
     segment.offsets.push(segment.end + at);
     // The file gets its name only after its sync, so each record can report all earlier ones as durable.
-    at = writeRecord(bytes, at, entry, entry.Index - 1);
+    const end = writeRecord(bytes, at, entry, entry.Index - 1);
+    segment.checksums.push(checksumAt(bytes, at)!);
+    at = end;
   }
   await file.write(bytes, segment.end);
   segment.end += bytes.length;
+  segment.writtenEnd = segment.end;
 }

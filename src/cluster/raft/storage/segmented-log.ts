@@ -8,7 +8,8 @@
  * covers, the log keeps the entries that continue the snapshot. Any other damage is reported with its location.
  *
  * A file that is emptied or deleted while the log is open marks the log as damaged. Appends continue at their usual
- * offsets, after a hole, until the owner has stored a snapshot and calls `rewriteFrom`.
+ * offsets, after a hole, until the owner has stored a snapshot and calls `rewriteFrom`. A file that another log has
+ * replaced counts as a disk failure instead, so that it stays unchanged for the next start.
  *
  * The disk monitor retries each disk operation that fails. A retry does not depend on the failed attempt: it opens the
  * file again, truncates it to the last durable record and writes from memory.
@@ -17,19 +18,14 @@ import type { Disk, DiskFile, Logger } from '../../../base/interfaces/index.ts';
 import { invariant, RetainedBytes } from '../../../base/lib/index.ts';
 import { entryBytes, type LogEntry, type LogPosition, logStart } from '../log-entry.ts';
 import { type DiskErrorRetry, diskFailureOf } from './disk-error-retry.ts';
+import { LogContents } from './log-contents.ts';
+import { LogFolder } from './log-folder.ts';
 import { recreateFolder } from './recreate-folder.ts';
-import {
-  emptySegment,
-  isIntact,
-  listSegments,
-  loadSegments,
-  readEntries,
-  type Segment,
-  writeEnd,
-} from './segment-files.ts';
-import { markType, recordSize, segmentHeader, writeRecord } from './segment-format.ts';
+import { emptySegment, listSegments, loadSegments, readEntries, type Segment, writeEnd } from './segment-files.ts';
+import { checksumAt, markType, recordSize, segmentHeader, writeRecord } from './segment-format.ts';
+import { inspectFile } from './segment-inspection.ts';
 import { salvageSegments, writeSegment } from './segment-repair.ts';
-import { LogCompactedError, LogCorruptionError, type LogStore } from './store-interfaces.ts';
+import { LogCompactedError, LogCorruptionError, type LogStore, replacedFileCode } from './store-interfaces.ts';
 
 /** The size at which a segment is closed. It is small enough to read whole and large enough to make rotation rare. */
 const segmentBytesDefault = 16 * 1024 * 1024;
@@ -77,6 +73,8 @@ export interface SegmentedLogOptions {
   readonly logger: Logger;
   /** The position of the newest snapshot. Damage to the entries that it covers does not prevent opening the log. */
   readonly snapshot?: LogPosition;
+  /** Called with the entries that the files have, before any file is changed. It throws to prevent the opening. */
+  readonly verify?: (contents: LogContents) => Promise<void>;
   /** The size at which a new segment is started. */
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
@@ -87,6 +85,7 @@ export interface SegmentedLogOptions {
 export class SegmentedLog implements LogStore {
   readonly #disk: Disk;
   readonly #directory: string;
+  readonly #folder: LogFolder;
   readonly #segmentBytes: number;
   readonly #cacheBytesMax: number;
   /** The segments on disk, including the effect of the operation in progress. The list is never empty. */
@@ -108,10 +107,16 @@ export class SegmentedLog implements LogStore {
   readonly #queuedTruncations: number[] = [];
   #reached: LogPosition = logStart;
   #isDamaged = false;
+  /** Whether the segments are parts of the damaged files that `open` has found. Somebody may have put those back. */
+  #isSalvaged = false;
+  /** The files with the entries up to this index may have been put back. See `preserveFiles`. */
+  #preservedIndex = 0;
   /** The last durable index at the previous `checkFiles`. */
   #checkedIndex = 0;
   /** An entry that could not be read. `checkFiles` verifies it, because a read also fails during a truncation. */
   #suspectIndex = 0;
+  /** The error of the current step, if it has found that another log has replaced this one. */
+  #replacedError: Error | undefined;
   #queue: Operation[] = [];
   #working = false;
   #failure: Error | undefined;
@@ -121,6 +126,7 @@ export class SegmentedLog implements LogStore {
   private constructor(options: SegmentedLogOptions, segments: Segment[]) {
     this.#disk = options.disk;
     this.#directory = options.directory;
+    this.#folder = new LogFolder(options.disk, options.directory, options.logger);
     this.#segmentBytes = options.segmentBytes ?? segmentBytesDefault;
     this.#cacheBytesMax = options.cacheBytes ?? cacheBytesDefault;
     this.#segments = segments;
@@ -139,26 +145,49 @@ export class SegmentedLog implements LogStore {
   static async open(options: SegmentedLogOptions): Promise<SegmentedLog> {
     const { disk, directory, logger } = options;
     await disk.makeDirectory(directory);
+    const contents = new LogContents({ isDamaged: false });
     let loaded: Awaited<ReturnType<typeof loadSegments>>;
     try {
-      loaded = await loadSegments(disk, directory, logger);
+      loaded = await loadSegments(disk, directory, contents, logger);
     } catch (error) {
       if (!(error instanceof LogCorruptionError)) throw error;
-      const salvaged = await salvageSegments(disk, directory, options.snapshot ?? logStart);
-      if (salvaged === undefined) throw error;
-      const damaged = new SegmentedLog(options, salvaged.segments);
-      damaged.#reached = salvaged.reached;
-      damaged.#isDamaged = true;
-      return damaged;
+      return await SegmentedLog.#salvage(options, error);
     }
+    await options.verify?.(contents);
     const { segments, lastWrite } = loaded;
     const log = new SegmentedLog(options, segments);
+    await log.#folder.refresh();
     if (log.lastIndex === 0) log.#reached = { index: log.#lastIndex, term: 0 };
     // The last write of the previous process is repeated, because after a failed sync it may exist only in the kernel's
     // cache.
-    const written = log.#change(() => log.#step(() => writeEnd(disk, directory, segments.at(-1)!, lastWrite)));
+    const written = log.#change(() =>
+      log.#step(async () => {
+        const last = segments.at(-1)!;
+        // A file without a header may be a compressed log. It is copied, because its name proves an index.
+        if (last.inode === undefined) await log.#folder.kept.copy(last.path);
+        else await log.#inspect(last);
+        await writeEnd(disk, directory, last, lastWrite);
+      }),
+    );
     await (options.monitor?.unlessFailed(written) ?? written);
     return log;
+  }
+
+  static async #salvage(options: SegmentedLogOptions, damage: LogCorruptionError): Promise<SegmentedLog> {
+    const contents = new LogContents({ isDamaged: true });
+    const salvaged = await salvageSegments(options.disk, options.directory, options.snapshot ?? logStart, contents);
+    await options.verify?.(contents);
+    if (salvaged === undefined) throw damage;
+    const log = new SegmentedLog(options, salvaged.segments);
+    await log.#folder.refresh();
+    log.#reached = salvaged.reached;
+    log.#isDamaged = true;
+    log.#isSalvaged = true;
+    return log;
+  }
+
+  get keptFiles(): readonly string[] {
+    return this.#folder.kept.names;
   }
 
   get reached(): LogPosition {
@@ -175,6 +204,14 @@ export class SegmentedLog implements LogStore {
 
   get lastIndex(): number {
     return this.#lastIndex < this.#firstIndex ? 0 : this.#lastIndex;
+  }
+
+  assertNotReplaced(): void {
+    if (this.#replacedError !== undefined) throw this.#replacedError;
+  }
+
+  preserveFiles(): void {
+    this.#preservedIndex = this.lastIndex;
   }
 
   append(entries: readonly LogEntry[]): Promise<void> {
@@ -215,7 +252,8 @@ export class SegmentedLog implements LogStore {
     return this.#enqueueTruncation(nextIndex, async () => {
       await this.#closeFile();
       // The segments are removed oldest first, so that a crash leaves no gap in the log.
-      await this.#removeSegmentsExcept(undefined);
+      await this.#removeSegmentsExcept(undefined, this.#ownSegments);
+      this.#preservedIndex = 0;
       this.#segments.length = 0;
       this.#durableIndex = nextIndex - 1;
       await this.#startSegment();
@@ -228,6 +266,7 @@ export class SegmentedLog implements LogStore {
         try {
           await this.#openLastSegment();
           await this.#verifySegments();
+          await this.#folder.refresh();
         } catch (error) {
           if (!descriptorErrors.has(diskFailureOf(error)?.code)) throw error;
         }
@@ -331,7 +370,11 @@ export class SegmentedLog implements LogStore {
   }
 
   async #write(batch: readonly Append[]): Promise<void> {
-    if (this.#segments.at(-1)!.end >= this.#segmentBytes) await this.#startSegment();
+    if (this.#segments.at(-1)!.end >= this.#segmentBytes) {
+      // A new file must not be added to a log that has replaced this one.
+      await this.#step(() => this.#inspect(this.#segments.at(-1)!));
+      await this.#startSegment();
+    }
     const segment = this.#segments.at(-1)!;
     const size = batch.reduce((sum, { entries }) => sum + entries.reduce((n, entry) => n + recordSize(entry), 0), 0);
     const fits = size <= segment.preallocated;
@@ -349,9 +392,13 @@ export class SegmentedLog implements LogStore {
     }
     await this.#step(async () => {
       const file = this.#file ?? (await this.#openLastSegment());
+      segment.writtenEnd = segment.end + size;
       await file.write(bytes, segment.end);
     });
-    for (const offset of offsets) segment.offsets.push(offset);
+    for (const offset of offsets) {
+      segment.offsets.push(offset);
+      segment.checksums.push(checksumAt(bytes, offset - segment.end)!);
+    }
     segment.end += size;
     // If the write was retried, reopening the file has reset `preallocated` to 0, so the difference may be negative.
     segment.preallocated = fits ? Math.max(0, segment.preallocated - size) : preallocated;
@@ -374,8 +421,11 @@ export class SegmentedLog implements LogStore {
   #step<T>(step: () => Promise<T>): Promise<T> {
     const runOnce = async (): Promise<T> => {
       try {
-        return await step();
+        const result = await step();
+        this.#replacedError = undefined;
+        return result;
       } catch (error) {
+        if (diskFailureOf(error)?.code === replacedFileCode) this.#replacedError = error as Error;
         await this.#closeFile();
         throw error;
       }
@@ -398,14 +448,16 @@ export class SegmentedLog implements LogStore {
     if (this.#file !== undefined) return this.#file;
     const segment = this.#segments.at(-1)!;
     const lastIndex = segment.firstIndex + segment.offsets.length - 1;
-    const isDamaged = !(await isIntact(this.#disk, this.#directory, segment, [lastIndex]));
-    this.#isDamaged ||= isDamaged;
+    const isDamaged = !(await this.#inspect(segment, [lastIndex]));
     const file = await this.#disk.open(segment.path, { create: isDamaged, durable: true });
     try {
       if (isDamaged) await this.#disk.syncDirectory(this.#directory);
+      // A program that replaces the file may have created it since the first inspection.
+      await inspectFile(file, segment);
       segment.preallocated = 0;
       await file.truncate(segment.end);
       await file.sync();
+      segment.writtenEnd = segment.end;
     } catch (error) {
       await file.close().catch(() => undefined);
       throw error;
@@ -414,15 +466,28 @@ export class SegmentedLog implements LogStore {
     return file;
   }
 
+  /**
+   * Returns whether the segment's file has its entries, and otherwise marks the log as damaged.
+   * @throws Error if another log has replaced the file.
+   */
+  async #inspect(segment: Segment, indexes?: readonly number[]): Promise<boolean> {
+    const state = await this.#folder.inspect(segment, this.#segments, indexes);
+    // The open file may no longer be the one at the segment's path.
+    if (state !== 'intact') await this.#closeFile();
+    const isComplete = state === 'intact' || state === 'copied';
+    this.#isDamaged ||= !isComplete;
+    return isComplete;
+  }
+
+  /** The segments whose files may be cut or deleted. */
+  get #ownSegments(): readonly Segment[] {
+    return this.#isSalvaged ? [] : this.#segments.filter(({ firstIndex }) => firstIndex > this.#preservedIndex);
+  }
+
   async #verifySegments(): Promise<void> {
     // An append restores the length of a file that was cut, so an entry from before the appends is read.
     const indexes = [this.#suspectIndex, this.#checkedIndex === this.#durableIndex ? 0 : this.#checkedIndex];
-    for (const segment of this.#segments) {
-      if (await isIntact(this.#disk, this.#directory, segment, indexes)) continue;
-      this.#isDamaged = true;
-      // The open file may no longer be the one at the segment's path.
-      await this.#closeFile();
-    }
+    for (const segment of this.#segments) await this.#inspect(segment, indexes);
     this.#checkedIndex = this.#durableIndex;
     this.#suspectIndex = 0;
   }
@@ -438,13 +503,20 @@ export class SegmentedLog implements LogStore {
         ? Promise.resolve(cached)
         : this.#readFromDisk(index, Math.min(through, cacheFirst - 1), batchBytesMax);
     await this.#closeFile();
-    const written = await this.#step(() => writeSegment(this.#disk, this.#directory, { from, through, read }));
+    const own = this.#ownSegments;
+    const beforeReplacing = async (path: string): Promise<void> => {
+      if (!this.#isSalvaged) await this.#verifySegments();
+      if (own.every((segment) => segment.path !== path)) await this.#folder.kept.copy(path);
+    };
+    const source = { from, through, read, beforeReplacing };
+    const written = await this.#step(() => writeSegment(this.#disk, this.#directory, source));
     if ('unreadableIndex' in written) return written.unreadableIndex;
     this.#segments.splice(0, this.#segments.length, written);
     this.#firstIndex = Math.max(this.#firstIndex, from);
     // The new file must be durable under its name before the old ones are removed.
     await this.#step(() => this.#disk.syncDirectory(this.#directory));
-    await this.#removeSegmentsExcept(written.path);
+    await this.#removeSegmentsExcept(written.path, own);
+    this.#isSalvaged = false;
     this.#isDamaged = false;
     return undefined;
   }
@@ -459,36 +531,41 @@ export class SegmentedLog implements LogStore {
   async #startSegment(): Promise<void> {
     await this.#closeFile();
     const segment = emptySegment(this.#directory, this.#durableIndex + 1);
-    await this.#step(() => writeEnd(this.#disk, this.#directory, segment, segmentHeader));
+    await this.#step(async () => {
+      await this.#folder.kept.rename(segment.path);
+      await writeEnd(this.#disk, this.#directory, segment, segmentHeader);
+    });
     this.#segments.push(segment);
   }
 
   /** It lists the directory, because a damaged log can have files that are not among its segments. */
-  async #removeSegmentsExcept(keptPath: string | undefined): Promise<void> {
+  async #removeSegmentsExcept(remainingPath: string | undefined, own: readonly Segment[]): Promise<void> {
     const paths = await this.#step(() => listSegments(this.#disk, this.#directory));
-    await this.#removeSegments(paths.filter((path) => path !== keptPath).map((path) => ({ path })));
+    const removed = paths.filter((path) => path !== remainingPath);
+    await this.#step(() => this.#folder.remove(removed, own));
   }
 
-  async #removeSegments(segments: readonly Pick<Segment, 'path'>[]): Promise<void> {
-    if (segments.length === 0) return;
-    await this.#step(async () => {
-      for (const { path } of segments) await this.#disk.remove(path);
-      await this.#disk.syncDirectory(this.#directory);
-    });
+  async #removeSegments(segments: readonly Segment[], own = segments): Promise<void> {
+    const paths = segments.map(({ path }) => path);
+    await this.#step(() => this.#folder.remove(paths, own));
   }
 
   async #truncateOnDisk(index: number): Promise<void> {
     await this.#closeFile();
     const removed = this.#segments.slice(1).filter(({ firstIndex }) => firstIndex >= index);
     // The segments are removed newest first, so that a crash leaves no gap in the log.
-    await this.#removeSegments(removed.toReversed());
+    await this.#removeSegments(removed.toReversed(), this.#ownSegments);
     this.#segments.length -= removed.length;
     const segment = this.#segments.at(-1)!;
     const kept = index - segment.firstIndex;
     if (kept < segment.offsets.length) {
+      await this.#step(() => this.#inspect(segment));
+      if (index <= this.#preservedIndex) await this.#step(() => this.#folder.kept.copy(segment.path));
       segment.end = segment.offsets[kept]!;
       segment.offsets.length = kept;
+      segment.checksums.length = kept;
     }
+    this.#preservedIndex = Math.min(this.#preservedIndex, index - 1);
     await this.#step(() => this.#openLastSegment());
     this.#durableIndex = index - 1;
   }

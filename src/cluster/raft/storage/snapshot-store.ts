@@ -6,10 +6,11 @@
 import type { Clock, Disk } from '../../../base/interfaces/index.ts';
 import { Crc64 } from '../../../base/lib/index.ts';
 import { type Configuration, encodePeers } from '../configuration.ts';
-import type { LogPosition } from '../log-entry.ts';
+import { comparePositions, type LogPosition } from '../log-entry.ts';
 import { diskFailureOf } from './disk-error-retry.ts';
 import { recreateFolder } from './recreate-folder.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './store-interfaces.ts';
+import { withFile } from './with-file.ts';
 
 /** The newest snapshot and one fallback are kept. */
 const keptDefault = 2;
@@ -149,6 +150,14 @@ export class DirectorySnapshotStore implements SnapshotStore {
     return (await this.#listNames()).map(({ Index, Term }) => ({ index: Index, term: Term }));
   }
 
+  async covers(position: LogPosition): Promise<boolean> {
+    for (const name of await this.#listNames()) {
+      if (comparePositions({ index: name.Index, term: name.Term }, position) < 0) break;
+      if (await this.#hasFiles(name)) return true;
+    }
+    return false;
+  }
+
   async *read(meta: SnapshotMeta): AsyncGenerator<Uint8Array> {
     const path = `${this.#directory}/${meta.ID}/${stateFile}`;
     const wrongSize = (): Error =>
@@ -180,6 +189,17 @@ export class DirectorySnapshotStore implements SnapshotStore {
       if (match !== null) names.push({ ID, Term: Number(match[1]), Index: Number(match[2]) });
     }
     return names.sort(newestFirst);
+  }
+
+  async #hasFiles(name: SnapshotName): Promise<boolean> {
+    try {
+      const { Size } = await this.#readMeta(name);
+      return (await withFile(this.#disk, `${this.#directory}/${name.ID}/${stateFile}`, (file) => file.size())) === Size;
+    } catch (error) {
+      const failure = diskFailureOf(error);
+      if (failure !== undefined && failure.code !== 'ENOENT') throw error;
+      return false;
+    }
   }
 
   async #writeMeta(directory: string, meta: SnapshotMeta): Promise<void> {

@@ -47,7 +47,7 @@ export interface LogStore {
   read(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]>;
   /**
    * Checks that the files of the log still exist and have not been cut, and otherwise sets `isDamaged`. A missing
-   * Raft directory is handled like a failed write.
+   * Raft directory, or a file that another log has replaced, is handled like a failed write.
    */
   checkFiles(): Promise<void>;
   /** Whether the files lack data that was written to them. It lasts until `rewriteFrom` succeeds. */
@@ -62,8 +62,17 @@ export interface LogStore {
    * @returns The first entry that cannot be read, in which case nothing has changed.
    */
   rewriteFrom(index: number): Promise<number | undefined>;
+  /** @throws Error with `replacedFileCode` while the log has stopped writing because another one has replaced it. */
+  assertNotReplaced(): void;
+  /** Declares that the current files may have been put back. A truncation or reset then keeps them under other names. */
+  preserveFiles(): void;
+  /** The names of the files that were kept instead of being deleted or cut, as long as they exist. */
+  readonly keptFiles: readonly string[];
   close(): Promise<void>;
 }
+
+/** The code of the disk failure of a running server whose log another program has replaced. */
+export const replacedFileCode = 'LOG_REPLACED';
 
 /** The requested entry has been compacted and is covered by a snapshot. */
 export class LogCompactedError extends Error {
@@ -151,6 +160,11 @@ export interface SnapshotStore {
   list(): Promise<readonly SnapshotMeta[]>;
   /** The positions in the directory names of all complete snapshots, including damaged ones, newest first. */
   positions(): Promise<readonly LogPosition[]>;
+  /**
+   * Returns whether a snapshot at or after `position` has intact metadata and a state of the right size.
+   * @throws Error if the disk fails.
+   */
+  covers(position: LogPosition): Promise<boolean>;
   /** Streams the state. The iterator throws at the end if the checksum does not match. */
   read(meta: SnapshotMeta): AsyncIterable<Uint8Array>;
 }

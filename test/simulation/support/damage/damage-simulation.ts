@@ -1,11 +1,13 @@
 /**
  * Damages the files of whole servers while clients write and read. Each round may leave servers behind, damages stopped
  * or running ones, may lose one for good, and restarts them in a random order. An operator then follows their advice.
+ * Before or after that, the operator may put back files or unpack an archive of this round or an earlier one.
  */
 import { sleep } from '../../../../src/base/interfaces/index.ts';
 import { byteStringFromUtf8 } from '../../../../src/base/lib/index.ts';
 import { quorumOf } from '../../../../src/cluster/raft/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { Copies } from './copies.ts';
 import {
   commitPath,
   type Damage,
@@ -38,12 +40,14 @@ export class DamageSimulation {
   readonly #random: SeededRandom;
   readonly #hosts: Hosts;
   readonly #operator: Operator;
+  readonly #copies: Copies;
   #writePauseMs = writePauseMs.busy;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed).fork();
     this.#hosts = new Hosts(seed, clusterSizes[seed % clusterSizes.length]!, this.#random.fork());
-    this.#operator = new Operator(this.#hosts);
+    this.#operator = new Operator(this.#hosts, this.#random.fork());
+    this.#copies = new Copies(this.#hosts, this.#random.fork());
   }
 
   /**
@@ -56,6 +60,7 @@ export class DamageSimulation {
     for (let i = 0; i < writers; i++) void this.#write(this.#random.fork());
     void this.#read(this.#random.fork());
     for (let round = 0; round < rounds; round++) {
+      if (this.#random.chance(0.4)) await this.#copies.takeArchive(this.#random.pick(hosts.all));
       await this.#writeForAWhile();
       if (this.#random.chance(0.3)) await this.#operator.takeBackup(this.#random.pick(hosts.running));
       const upToDate = await this.#leaveServersBehind();
@@ -69,7 +74,9 @@ export class DamageSimulation {
       await this.#restart(hosts.all.filter((host) => !startsLast.includes(host)));
       if (startsLast.length > 0) await hosts.wait(restartPauseMs, () => hosts.leader !== undefined);
       await this.#restart(startsLast);
+      if (this.#random.chance(0.2)) await this.#copies.returnFiles();
       await this.#settle();
+      if (this.#random.chance(0.35)) await this.#returnFilesLater();
     }
     // Whatever has ended a loss or repaired a file must survive a power cut.
     for (const host of hosts.all) await hosts.stop(host, 'power cut');
@@ -206,6 +213,15 @@ export class DamageSimulation {
     for (const path of host.machine.disk.files().filter(isSegment)) this.#hosts.damage(host, path, damage);
   }
 
+  async #returnFilesLater(): Promise<void> {
+    await this.#writeForAWhile(this.#random.pick([8, 45]));
+    if (this.#random.chance(0.3)) await this.#operator.takeBackup(this.#random.pick(this.#hosts.running));
+    if (this.#random.chance(0.7)) this.#writePauseMs = writePauseMs.quiet;
+    await this.#copies.returnFiles();
+    this.#writePauseMs = writePauseMs.quiet;
+    await this.#settle();
+  }
+
   async #loseServer(): Promise<void> {
     const hosts = this.#hosts;
     const host = this.#random.pick(hosts.all);
@@ -247,6 +263,7 @@ export class DamageSimulation {
       if (!isChecked) continue;
       for (const host of hosts.all) oracle.checkRead(host.machine.name, hosts.listKeys(host), acknowledged);
     }
+    this.#copies.checkReturnedWrites();
     oracle.endRound();
     for (const host of hosts.all) if (hosts.hasRecovered(host)) hosts.expectIntact(host);
     hosts.note('the cluster is healthy');

@@ -12,6 +12,8 @@ export type Damage = (typeof damages)[number];
 const commitPositionBytes = 16;
 const commitRecordBytes = commitPositionBytes + 4;
 export const commitPath = 'raft/commit';
+/** The folder outside the data directory to which the operator moves files. */
+export const movedFolder = 'moved/';
 
 export const isSegment = (path: string): boolean => path.endsWith('.log');
 export const firstIndexOf = (segment: string): number => Number(/(\d+)\.log$/.exec(segment)![1]);
@@ -21,7 +23,8 @@ export function groupFiles(disk: FaultyDisk): ReadonlyMap<string, readonly strin
   const paths = disk.files();
   const lastSegment = paths.findLast(isSegment);
   const groups = new Map<string, string[]>();
-  for (const path of paths) {
+  // No server reads the renamed or moved files.
+  for (const path of paths.filter((each) => !each.includes('.kept-') && !each.startsWith(movedFolder))) {
     const segmentKind = path === lastSegment ? 'last segment' : 'older segment';
     const kind = isSegment(path) ? segmentKind : path.slice(path.lastIndexOf('/') + 1);
     groups.set(kind, [...(groups.get(kind) ?? []), path]);
@@ -55,6 +58,11 @@ export function damageFile(disk: FaultyDisk, path: string, damage: Damage, rando
   }
 }
 
+/** Returns the keys whose values are in a file. */
+export function readKeys(bytes: Buffer): readonly string[] {
+  return [...bytes.toString('latin1').matchAll(/value of (key\/\d+);/g)].map((match) => match[1]!);
+}
+
 /** Leaves the commit record as version 0.7.0 writes it, without the list of servers. */
 export function useFormerCommitRecord(disk: FaultyDisk): void {
   if (!disk.files().includes(commitPath)) return;
@@ -73,7 +81,7 @@ export async function findSyncedProofs(disk: FaultyDisk): Promise<readonly LogPo
   return proofs;
 }
 
-function readSegmentProofs(path: string, bytes: Buffer): readonly LogPosition[] {
+export function readSegmentProofs(path: string, bytes: Buffer): readonly LogPosition[] {
   const proofs = [{ index: firstIndexOf(path) - 1, term: Number.POSITIVE_INFINITY }];
   let contiguousEnd = segmentHeader.length;
   for (let at = findRecord(bytes, 0); at !== undefined;) {

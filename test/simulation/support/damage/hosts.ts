@@ -24,6 +24,9 @@ const cacheSizes = [512, 4 * 1024 * 1024];
 /** The number of events that the message of a violation shows. */
 const eventsShownMax = 120;
 
+/** The contents of files, by path. */
+export type Files = ReadonlyMap<string, Buffer>;
+
 export interface Host {
   readonly machine: Machine;
   /** Whether no file of this data directory has ever been damaged. */
@@ -43,6 +46,12 @@ export interface Host {
   lastIndex: number;
   /** The highest index that its log has ever reached. */
   highestIndex: number;
+  /** An earlier copy of this data directory. */
+  archive: Files | undefined;
+  /** The log files that were intact when they were emptied or removed, as a rotation keeps them. */
+  readonly removedFiles: Map<string, Buffer>;
+  /** The acknowledged keys in the files that were put back since the last damage, with the path of each. */
+  readonly returnedKeys: Map<string, string>;
 }
 
 export class Hosts {
@@ -159,14 +168,22 @@ export class Hosts {
   damage(host: Host, path: string, damage: Damage): void {
     const { name, disk } = host.machine;
     this.note(`${name} ${path}: ${damage}`);
+    const isRotated = isSegment(path) && (damage === 'empty' || damage === 'missing') && !host.damagedPaths.has(path);
+    if (isRotated) host.removedFiles.set(path, disk.readFile(path));
     damageFile(disk, path, damage, this.#random);
+    this.recordChange(host, path);
+  }
+
+  /** Records that another program has changed a file. */
+  recordChange(host: Host, path: string): void {
+    host.returnedKeys.clear();
     host.isPristine = false;
     host.isIntact = false;
     host.hasStartedSinceDamage = false;
     host.damagedPaths.add(path);
     // This file may have been the only proof of the entries that an earlier damage has removed.
     if (path === 'raft/loss') this.oracle.recordDamagedStart(host.highestIndex, []);
-    this.oracle.recordDamage(name);
+    this.oracle.recordDamage(host.machine.name);
   }
 
   /** Records that a running server must have intact files by now. */
@@ -229,6 +246,7 @@ export class Hosts {
       ...process!,
       nodeId: id,
       dataDir: '/data',
+      userId: 8500,
       bootstrapExpect: expect,
       electionTimeoutMs: timing.electionTimeoutMs,
       describeError: messageOf,
@@ -246,7 +264,9 @@ export class Hosts {
     if (machine.process === undefined) return;
     this.note(`${how} of ${this.#describePosition(host)}`);
     host.lastIndex = machine.process.node.lastIndex;
-    host.highestIndex = Math.max(host.highestIndex, host.lastIndex);
+    // The repair of a running server may have removed entries.
+    const missingIndex = machine.process.node.health.loss?.missing?.through ?? 0;
+    host.highestIndex = Math.max(host.highestIndex, host.lastIndex, missingIndex);
     this.cluster.kill(machine, { cutsPower: how === 'power cut' });
     this.oracle.recordStop(machine.name, this.nowMs);
   }
@@ -300,6 +320,9 @@ function newDirectory(): Omit<Host, 'machine'> {
     ids: new Set(),
     lastIndex: 0,
     highestIndex: 0,
+    archive: undefined,
+    removedFiles: new Map(),
+    returnedKeys: new Map(),
   };
 }
 

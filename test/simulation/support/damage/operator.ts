@@ -3,6 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import { quorumOf, votersOf } from '../../../../src/cluster/raft/index.ts';
 import type { SavedState } from '../../../../src/cluster/server/log/command-log.ts';
 import { streamOf } from '../../../../src/cluster/server/log/memory-log.ts';
+import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { movedFolder } from './files.ts';
 import type { Host, Hosts } from './hosts.ts';
 
 /** How long the operator waits before reading the problems, in ms. It covers several elections and a file check. */
@@ -11,6 +13,8 @@ const patienceMs = 8_000;
 const stepsMax = 25;
 const peersPath = 'raft/peers.json';
 const acceptancePattern = /touch '?\/data\/(raft\/accept-loss-\d+)/;
+const olderFilesPattern = /To keep the newer one, move these out of the data directory: (.*?)\. To return/;
+const newerFilesPattern = /move these out instead: (.*?), and (\S+) if it exists/;
 
 interface Advice {
   readonly name: string;
@@ -22,6 +26,8 @@ interface Advice {
 
 export class Operator {
   readonly #hosts: Hosts;
+  readonly #random: SeededRandom;
+  #movedFiles = 0;
   #backup: SavedState | undefined;
   #mustRestore = false;
 
@@ -31,6 +37,31 @@ export class Operator {
       name: 'delete node-id',
       pattern: /Delete the file in the data directory to get a new ID/,
       follow: ({ machine }) => machine.disk.remove('node-id'),
+    },
+    {
+      name: 'return to the older history',
+      pattern: newerFilesPattern,
+      applies: () => this.#hosts.all.length === 1 && this.#random.chance(0.5),
+      follow: (host, text) => {
+        this.#moveFiles(host, newerFilesPattern.exec(text)!.slice(1).join(' '));
+        this.#hosts.oracle.recordRecovery();
+      },
+    },
+    {
+      name: 'keep the newer history',
+      pattern: olderFilesPattern,
+      follow: (host, text) => this.#moveFiles(host, olderFilesPattern.exec(text)![1]!),
+    },
+    {
+      name: 'remove the returned files',
+      pattern: /move the files that were put back out of the data directory/,
+      follow: (host) =>
+        this.#moveFiles(host, [...host.damagedPaths].filter((path) => /\/(log|snapshots)\//.test(path)).join(' ')),
+    },
+    {
+      name: 'restart with the new files',
+      pattern: /The next start uses the new files\. First save the current state/,
+      follow: (host) => this.#saveAndStop(host),
     },
     {
       name: 'move the directory',
@@ -55,11 +86,7 @@ export class Operator {
     {
       name: 'save and restart',
       pattern: /If it was deleted, run "portolan snapshot save -stale - > FILE" on this server first, and then restart/,
-      follow: async (host) => {
-        if (host.isIntact) this.#hosts.fail(`${host.machine.name} reports a disk failure with intact files`);
-        await this.takeBackup(host);
-        await this.#hosts.stop(host, 'clean stop');
-      },
+      follow: (host) => this.#saveAndStop(host),
     },
     {
       name: 'accept the loss',
@@ -101,8 +128,9 @@ export class Operator {
     { name: 'wait', pattern: /Follow the remedy of the problem raft_entries_lost/ },
   ];
 
-  constructor(hosts: Hosts) {
+  constructor(hosts: Hosts, random: SeededRandom) {
     this.#hosts = hosts;
+    this.#random = random;
   }
 
   async takeBackup({ machine }: Host): Promise<void> {
@@ -148,8 +176,10 @@ export class Operator {
   #readAdvice(host: Host): readonly string[] {
     if (host.isGone) return [];
     if (host.refusal !== undefined) return [host.refusal];
-    // The report of a completed repair only asks to end the clean-up.
-    const problems = this.#hosts.problemsOf(host).filter(({ code }) => code !== 'raft_log_damaged');
+    // The reports of a completed repair only ask to end the clean-up, and to move files that the server does not use.
+    const problems = this.#hosts
+      .problemsOf(host)
+      .filter(({ code }) => code !== 'raft_log_damaged' && code !== 'raft_files_renamed');
     return problems.map(({ cause, remedy }) => `${cause} ${remedy}`);
   }
 
@@ -170,6 +200,21 @@ export class Operator {
       await advice.follow(message.host, message.text);
       message.host.refusal = undefined;
       return;
+    }
+  }
+
+  async #saveAndStop(host: Host): Promise<void> {
+    if (host.isIntact) this.#hosts.fail(`${host.machine.name} reports a disk failure with intact files`);
+    await this.takeBackup(host);
+    await this.#hosts.stop(host, 'clean stop');
+  }
+
+  /** @param paths the files and folders, separated by spaces. */
+  #moveFiles({ machine: { disk } }: Host, paths: string): void {
+    for (const path of paths.split(' ')) {
+      const files = disk.files().filter((file) => file === path || file.startsWith(`${path}/`));
+      for (const file of files) disk.writeFile(`${movedFolder}${++this.#movedFiles}`, disk.readFile(file));
+      disk.remove(path);
     }
   }
 

@@ -39,6 +39,8 @@ export class Oracle {
   #acknowledgedBeforeDamage: number | undefined;
   /** The writes that existed when a damaged server started, and which of them it has lost without a trace. */
   #gaps: { readonly writes: ReadonlySet<Write>; isForgotten(position: LogPosition): boolean }[] = [];
+  /** The highest index in the log files that were put back in this round. */
+  #returnedIndex = 0;
   readonly #fail: (what: string) => void;
 
   constructor(fail: (what: string) => void) {
@@ -58,6 +60,14 @@ export class Oracle {
 
   acknowledge(write: Write): void {
     this.#acknowledged.push(write);
+  }
+
+  isAcknowledged(key: string): boolean {
+    return this.#acknowledged.some((write) => write.key === key);
+  }
+
+  recordReturnedFile(lastIndex: number): void {
+    this.#returnedIndex = Math.max(this.#returnedIndex, lastIndex);
   }
 
   /** @param holder the server that has applied the entry, unless its files are damaged. */
@@ -142,15 +152,21 @@ export class Oracle {
     const reports = [...this.#reports.values()];
     for (const { key, position } of this.#awaitingReport) {
       const { index } = position!;
-      if (reports.some(({ from, through }) => from <= index && index <= through)) this.counts['lost with a report']++;
+      // If an older file has overwritten the entry, no file shows where the loss begins.
+      const covers = ({ from, through }: Report): boolean =>
+        (from <= index || index <= this.#returnedIndex) && index <= through;
+      if (reports.some(covers)) this.counts['lost with a report']++;
       else this.#fail(`${key} at index ${index} is lost without a report, although the files proved it`);
     }
     for (const { lastWrite, through } of reports) {
+      // An entry that was correctly reported as lost may have been put back since.
+      if (through <= this.#returnedIndex) continue;
       if (lastWrite?.isLost === false) this.#fail(`entry ${through} is reported as lost, but ${lastWrite.key} exists`);
     }
     this.#awaitingReport = [];
     this.#acknowledgedBeforeDamage = undefined;
     this.#gaps = [];
+    this.#returnedIndex = 0;
     this.#reports.clear();
     for (const write of this.#writes.values()) write.isGivenUp = false;
   }

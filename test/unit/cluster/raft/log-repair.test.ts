@@ -1,5 +1,6 @@
 // Tests running servers whose log files are emptied or deleted.
 import { expect, test } from 'vitest';
+import { sleep } from '../../../../src/base/interfaces/index.ts';
 import { bootstrap, Cluster } from './node-cluster.ts';
 
 const keys = Array.from({ length: 30 }, (_, i) => `key ${i}`);
@@ -167,4 +168,61 @@ test('a server saves its state again if the snapshot that its log continues is d
   cluster.disks.get('a')!.remove(`raft/snapshots/${ID}`);
   await cluster.clock.advance(checkMs);
   expect(await stateAfterPowerCut(cluster)).toEqual([...keys, 'last']);
+});
+
+test.each([
+  ['meta.json', 'deleted'],
+  ['state.bin', 'deleted'],
+  ['meta.json', 'emptied'],
+  ['state.bin', 'emptied'],
+])('a server saves its state again if the file %s of its snapshot is %s', async (name, how) => {
+  const cluster = await start(['a']);
+  await cluster.stop('a');
+  await cluster.start('a', 0);
+  await cluster.write('last');
+  const { ID } = await cluster.settle(cluster.nodes.get('a')!.snapshot());
+  const path = `raft/snapshots/${ID}/${name}`;
+  if (how === 'deleted') cluster.disks.get('a')!.remove(path);
+  else cluster.disks.get('a')!.writeFile(path, Buffer.alloc(0));
+  await cluster.clock.advance(checkMs);
+  expect(await stateAfterPowerCut(cluster)).toEqual([...keys, 'last']);
+});
+
+test('a server that is stopped right after a clean-up has freed its full disk repairs its log first', async () => {
+  const cluster = await start(['a']);
+  cluster.disks.get('a')!.fault = 'full';
+  const pending = 'x'.repeat(1_000);
+  await expect(cluster.write(pending)).rejects.toThrow('leadership lost');
+  cluster.emptyLog('a');
+  cluster.disks.get('a')!.fault = undefined;
+  await cluster.stop('a');
+  expect(await stateAfterPowerCut(cluster)).toEqual([...keys, pending]);
+});
+
+test('a stop waits for a slow repair that began on a full disk', async () => {
+  const cluster = await start(['a']);
+  cluster.emptyLog('a');
+  cluster.disks.get('a')!.fault = 'full';
+  await cluster.clock.advance(checkMs);
+  cluster.machines.get('a')!.snapshot = async function* slowChunks() {
+    for (const character of JSON.stringify(keys)) {
+      await sleep(cluster.clock, 60);
+      yield Buffer.from(character);
+    }
+  };
+  cluster.disks.get('a')!.fault = undefined;
+  await cluster.stop('a');
+  expect(await stateAfterPowerCut(cluster)).toEqual(keys);
+});
+
+test.each(['full', 'hung', 'missing'] as const)('a disk that stays %s delays a stop by at most 2 s', async (fault) => {
+  const cluster = await start(['a']);
+  cluster.emptyLog('a');
+  cluster.disks.get('a')!.fault = fault;
+  const node = cluster.nodes.get('a')!;
+  node.propose(Buffer.from('late')).catch(() => undefined);
+  await cluster.clock.advanceUntil(() => node.diskFailure !== undefined, 20_000);
+  const beganMs = cluster.clock.monotonicMs();
+  await cluster.stop('a');
+  expect(cluster.clock.monotonicMs() - beganMs).toBeLessThanOrEqual(2_000);
 });

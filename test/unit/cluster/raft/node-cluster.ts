@@ -10,11 +10,11 @@ import {
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
 import { RaftNetwork } from '../../../helpers/sim/raft-network.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+import { drainUntilNextTick, VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { ListMachine, quietLogger } from './support.ts';
 
 export class Cluster {
-  readonly clock = new VirtualClock();
+  readonly clock = new VirtualClock({ drain: drainUntilNextTick });
   readonly random = new SeededRandom(5);
   readonly network = new RaftNetwork({ clock: this.clock, random: this.random.fork(), delayMs: 5, timeoutMs: 500 });
   readonly disks = new Map<string, FaultyDisk>();

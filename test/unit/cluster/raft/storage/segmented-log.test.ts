@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/cluster/raft/index.ts';
 import { FaultyDisk } from '../../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
+import { drainUntilNextTick, VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 import { command, quietLogger } from '../support.ts';
 
 /** The size of the marker record that `close` writes. */
@@ -273,7 +273,7 @@ describe('after a crash', () => {
         fc.array(fc.integer({ min: 1, max: 2000 })),
         fc.constantFrom(512, 16_384),
         async (seed, sizes, segmentBytes) => {
-          const clock = new VirtualClock();
+          const clock = new VirtualClock({ drain: drainUntilNextTick });
           const disk = new FaultyDisk({ clock, random: new SeededRandom(seed), latencyMs: 5 });
           const opening = open(disk.mount(), segmentBytes);
           await clock.advance(200);
