@@ -15,6 +15,17 @@ export function decodeLocation(header: string): string {
   return isUtf8(bytes) ? bytes.toString('utf8') : header;
 }
 
+/**
+ * Returns the path and the query. `URL` leaves some characters in a path that strict servers such as Tomcat reject.
+ * As in Go, brackets are encoded only together with those.
+ */
+export function requestTargetOf({ pathname, search }: URL): string {
+  const path = /[|^]/.test(pathname)
+    ? pathname.replace(/[|^[\]]/g, (character) => encodeURIComponent(character))
+    : pathname;
+  return path + search;
+}
+
 export function requireHttpScheme(url: URL): URL {
   if (url.protocol === 'http:' || url.protocol === 'https:') return url;
   throw new Error(`unsupported protocol scheme ${JSON.stringify(url.protocol.slice(0, -1))}`);

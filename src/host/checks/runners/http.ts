@@ -15,8 +15,16 @@ import { tailText } from '../output-limit.ts';
 import type { CheckStatus } from '../../../base/model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
-import { decodeLocation, isSameTarget, portOf, requireHttpScheme, withStandardHost } from './http-url.ts';
+import {
+  decodeLocation,
+  isSameTarget,
+  portOf,
+  requestTargetOf,
+  requireHttpScheme,
+  withStandardHost,
+} from './http-url.ts';
 import { runProbe } from './network-probe.ts';
+import { SocketStream } from './socket-stream.ts';
 import { connectToTarget } from './target-socket.ts';
 import type { CheckTls } from './tls-options.ts';
 
@@ -160,10 +168,10 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
       run.dialing = undefined;
       // Unused options are omitted, because Node.js copies all of them several times for each request.
       const target: RequestOptions = {
-        path: `${url.pathname}${url.search}`,
+        path: requestTargetOf(url),
         method,
         headers: headersOf(options, url, sameHost),
-        createConnection: () => socket,
+        createConnection: () => new SocketStream(socket),
         // Go accepts bare line feeds and folded headers. A connection has one request, so none can be smuggled.
         insecureHTTPParser: true,
         maxHeaderSize: headerBytesMax,
@@ -182,7 +190,8 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run):
       // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
       const onTakeOver = (response: IncomingMessage): void => resolve(response.destroy());
       request.on('upgrade', onTakeOver).on('connect', onTakeOver).on('error', fail);
-      request.end(options.body);
+      // With a string as the body, Node.js would encode the headers a second time.
+      request.end(options.body === '' ? undefined : Buffer.from(options.body));
     };
     // The TLS server name (SNI) is the host of the URL, even if the check sets a different Host header.
     const secure = url.protocol === 'https:' ? options : undefined;
@@ -203,6 +212,9 @@ const defaultHeaderNames: ReadonlyMap<string, string> = new Map(
   ['Host', 'User-Agent', 'Accept', 'Accept-Encoding'].map((name) => [name.toLowerCase(), name]),
 );
 
+/** Node.js sends each character of a header as one byte, but Go and curl send UTF-8. */
+const asUtf8Bytes = (value: string): string => Buffer.from(value).toString('latin1');
+
 function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): OutgoingHttpHeaders {
   const headers: Record<string, string | string[]> = {
     Host: url.host,
@@ -213,7 +225,7 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
   for (const [name, values] of Object.entries(options.header)) {
     const lower = name.toLowerCase();
     if (!sameHost && ['authorization', 'cookie', 'www-authenticate', 'host'].includes(lower)) continue;
-    const value = lower === 'host' ? (values[0] ?? url.host) : [...values];
+    const value = lower === 'host' ? (values[0] ?? url.host) : values.map(asUtf8Bytes);
     const known = defaultHeaderNames.get(lower);
     if (known !== undefined) delete headers[known];
     headers[name] = value;

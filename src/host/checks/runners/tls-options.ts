@@ -59,6 +59,7 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
  * (SNI), because TLS forbids that and newer versions of Node.js throw an error.
  */
 export function serverNameOptions(name: string): Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> {
-  if (isIP(name) === 0) return { servername: name };
+  // A server name has no final dot (RFC 6066 §3), and HAProxy finds no certificate for one that has.
+  if (isIP(name) === 0) return { servername: name.replace(/\.$/, '') };
   return { servername: '', checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) };
 }
