@@ -39,7 +39,7 @@ function putBack(cluster: Cluster, files: Files, how: 'replaceFile' | 'writeFile
 }
 
 function readKeptFiles(cluster: Cluster): readonly Buffer[] {
-  return nodeOf(cluster).health.keptFiles.map((name) => diskOf(cluster).readFile(`raft/log/${name}`));
+  return [...copy(cluster)].filter(([path]) => path.includes('.kept-')).map(([, bytes]) => bytes);
 }
 
 async function stateAfterStart(cluster: Cluster): Promise<readonly string[]> {
@@ -112,6 +112,7 @@ describe('a stopped server', () => {
     await cluster.stop('a');
     await cluster.start('a');
     expect(readKeptFiles(cluster)).toEqual([...rotated.values()]);
+    expect(nodeOf(cluster).health.keptFiles).toEqual(['00000000000000000001.kept-1']);
     diskOf(cluster).remove(`raft/log/${nodeOf(cluster).health.keptFiles[0]}`);
     await cluster.clock.advance(checkMs);
     expect(nodeOf(cluster).health.keptFiles).toEqual([]);
