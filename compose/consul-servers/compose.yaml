@@ -6,7 +6,7 @@
 #   docker compose exec server-1 consul members
 #   docker compose exec server-1 consul catalog services
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
-#   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
+#   docker compose exec stock wget -Y off -q -O - http://shop.service.consul:8080/
 #
 # The web UI is at http://localhost:8500/ui/. Start your own containers with `--network consul-servers_cluster`,
 # so that the agent can check them.
@@ -114,7 +114,7 @@ services:
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
       # Exit code 1 would only be a warning, and DNS responses still include instances with a warning.
-      SERVICE_CHECK_DOCKER: wget -q -O /dev/null http://127.0.0.1:8080/ || exit 2
+      SERVICE_CHECK_DOCKER: wget -Y off -q -O /dev/null http://127.0.0.1:8080/ || exit 2
       SERVICE_CHECK_INTERVAL: 2s
       SERVICE_CHECK_TIMEOUT: 10s
     depends_on: &registered { client: { condition: service_healthy } }
