@@ -49,8 +49,9 @@ function describeMissingSocket({ socketPath, fallbackReason }: SocketEndpoint, i
   if (isInContainer && !target?.startsWith(`${dirname(socketPath)}/`)) {
     return (
       `${missing} in this container, because it is a link to ${target}, outside the mounted directory. ` +
-      `Mount the socket file instead of its directory, as in "-v /var/run/docker.sock:${socketPath}", ` +
-      'or set DOCKER_SOCKET=/var/run/docker.sock if the Compose file uses that variable'
+      `Mount the socket file instead of its directory, as in "-v /var/run/docker.sock:${socketPath}". ` +
+      'With a local example, unset DOCKER_GID and DOCKER_SOCKET_DIR, also in .env. ' +
+      'With another Compose file that uses the variable, set DOCKER_SOCKET=/var/run/docker.sock'
     );
   }
   return `${missing}. Start Docker, or set DOCKER_HOST`;
