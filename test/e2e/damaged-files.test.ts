@@ -136,3 +136,14 @@ test('an archive that is unpacked over a running server takes effect at the next
   await agent.restart();
   expect([await countKeys(target, 'all'), await listRaftProblems()]).toEqual([50, []]);
 });
+
+test('a single server that has kept only its term names a remedy that ends its wait', async () => {
+  await agent.stop('SIGTERM');
+  runInDataDirectory('rm -r raft/log raft/snapshots raft/commit');
+  agent.launch();
+  const problem = await waitForProblem(target, 'no_leader');
+  expect(problem.remedy).toContain('move all contents of its data directory elsewhere');
+  await agent.stop('SIGTERM');
+  runInDataDirectory('mkdir ../moved; mv ./* ../moved');
+  await agent.start();
+});

@@ -20,6 +20,16 @@ export const unsavedStateAdvice =
   'Do not restart this server: its files are damaged, and its memory may have the only copy of the data. Run ' +
   '"portolan snapshot save -stale - > FILE" on it now, with FILE on another disk.';
 
+/** Explains why a server has no leader if it has kept only its term, so that no file proves a loss. */
+export const missingLogExplanation = {
+  cause:
+    'This server has no Raft log, but its term shows that it has been in contact with a cluster, so it does not ' +
+    'bootstrap a new one. No leader has sent it a log.',
+  remedy:
+    'Start the other servers. Check retry_join and the problems that they report. ' +
+    `If none of them has the data, ${recoveryAdvice}.`,
+};
+
 type Loss = NonNullable<RaftHealth['loss']>;
 
 export interface DamageContext {

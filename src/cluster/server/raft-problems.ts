@@ -23,6 +23,7 @@ import {
   explainMissingEntries,
   keptFileProblems,
   lostEntryProblems,
+  missingLogExplanation,
   repairProblems,
   replacedLogAdvice,
   unsavedStateAdvice,
@@ -60,6 +61,7 @@ export interface RaftProblemsOptions {
     RaftNode,
     | 'health'
     | 'isCurrent'
+    | 'term'
     | 'lastIndex'
     | 'commitIndex'
     | 'leaderAddress'
@@ -249,6 +251,8 @@ export class RaftProblems {
         remedy: 'Follow the remedy of the problem raft_entries_lost.',
       };
     }
+    // Elections start at term 2, and a server that has seen one never bootstraps.
+    if (node.lastIndex === 0 && voters.length === 0 && node.term > 1) return missingLogExplanation;
     if (voters.length === 0) return this.#whyNotBootstrapped();
     const unreachable = voters.flatMap(({ ID }) => {
       const failure = peerFailures.get(ID);
