@@ -1,6 +1,6 @@
 /**
  * Compares the file at a segment's path with what the running server has written to it. A damaged file may be repaired,
- * but one that somebody has put there may be a restored backup.
+ * but one that an operator has put there may be a restored backup.
  *
  * The inode number alone cannot decide that: `cp` keeps it, and some file systems change it for an unchanged file.
  */

@@ -107,7 +107,7 @@ export class SegmentedLog implements LogStore {
   readonly #queuedTruncations: number[] = [];
   #reached: LogPosition = logStart;
   #isDamaged = false;
-  /** Whether the segments are parts of the damaged files that `open` has found. Somebody may have put those back. */
+  /** Whether the segments are parts of the damaged files that `open` has found. The operator may have put those back. */
   #isSalvaged = false;
   /** The files with the entries up to this index may have been put back. See `preserveFiles`. */
   #preservedIndex = 0;
