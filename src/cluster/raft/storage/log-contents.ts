@@ -11,7 +11,8 @@ export interface TermRun {
   readonly term: number;
   readonly from: number;
   through: number;
-  readonly startsWithCommand: boolean;
+  /** Whether the entry before the run must have the same term. */
+  readonly continuesTerm: boolean;
 }
 
 type Source = Pick<TermRun, 'path' | 'term'>;
@@ -35,14 +36,15 @@ export class LogContents {
   }
 
   add(path: string, { Index, Term, Type, Data }: LogEntry): void {
-    const isCommand = Type === logTypes.command;
     let run = this.runs.at(-1);
     if (run?.path !== path || run.term !== Term || run.through !== Index - 1) {
-      run = { path, term: Term, from: Index, through: Index, startsWithCommand: isCommand };
+      // A leader starts its term with a no-op entry, or with a configuration that was lost.
+      const continuesTerm = Type === logTypes.command || Type === logTypes.barrier;
+      run = { path, term: Term, from: Index, through: Index, continuesTerm };
       this.runs.push(run);
     }
     run.through = Index;
-    if (this.isDamaged && isCommand && Data !== null) this.#compareCommand(run, Index, Data);
+    if (this.isDamaged && Type === logTypes.command && Data !== null) this.#compareCommand(run, Index, Data);
   }
 
   /** Returns the contradiction between two files that has the lowest index, if there is one. */
@@ -52,8 +54,7 @@ export class LogContents {
       this.runs[i - 1]?.path !== path || this.runs[i + 1]?.path !== path;
     const runs = (this.isDamaged ? this.runs : this.runs.filter(isAtEnd)).toSorted((a, b) => a.from - b.from);
     for (const newer of runs) {
-      // A leader never starts its term with a command, so the entry before a command has the same term.
-      const index = newer.startsWithCommand ? newer.from - 1 : newer.from;
+      const index = newer.continuesTerm ? newer.from - 1 : newer.from;
       const older = runs.find(
         ({ path, term, through }) => term < newer.term && through >= index && path !== newer.path,
       );
