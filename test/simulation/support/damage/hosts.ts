@@ -129,7 +129,8 @@ export class Hosts {
   async start(host: Host): Promise<void> {
     const { machine } = host;
     if (machine.process !== undefined || host.isGone) return;
-    this.#recordProofs(host, [...(await findSyncedProofs(machine.disk)), ...findCommitProof(machine.disk)]);
+    const committed = findCommitProof(machine.disk);
+    this.#recordProofs(host, [...(await findSyncedProofs(machine.disk)), ...committed]);
     try {
       host.refusal = undefined;
       await this.cluster.join(machine);
@@ -140,6 +141,7 @@ export class Hosts {
       return;
     }
     host.hasStartedSinceDamage = true;
+    this.#excuseUncommittedReturns(host, committed);
     this.#reportProblems(machine);
     this.note(`started ${this.#describePosition(host)}`);
   }
@@ -251,6 +253,15 @@ export class Hosts {
       electionTimeoutMs: timing.electionTimeoutMs,
       describeError: messageOf,
     }).start();
+  }
+
+  /**
+   * If no file shows a loss or a later term, returned entries after the commit record look like those that a former leader
+   * has not committed. A leader replaces such entries after every crash, so the server cannot keep them.
+   */
+  #excuseUncommittedReturns({ machine, returnedKeys }: Host, [committed = logStart]: readonly LogPosition[]): void {
+    if (this.all.length === 1 || machine.disk.files().includes('raft/loss')) return;
+    for (const key of returnedKeys.keys()) if (this.oracle.isUnproven(key, committed)) returnedKeys.delete(key);
   }
 
   /** Tells the oracle what a starting server can know. Later starts must remember it, whatever they do to the files. */

@@ -3,7 +3,7 @@
  * a sequence of keys in which every key always follows the same predecessor.
  */
 import type { DirEntry } from '../../../../src/base/model/index.ts';
-import type { LogPosition } from '../../../../src/cluster/raft/log-entry.ts';
+import { comparePositions, type LogPosition } from '../../../../src/cluster/raft/log-entry.ts';
 import type { AppliedEntry } from '../server-cluster.ts';
 
 export const keyPrefix = 'key/';
@@ -64,6 +64,12 @@ export class Oracle {
 
   isAcknowledged(key: string): boolean {
     return this.#acknowledged.some((write) => write.key === key);
+  }
+
+  /** Returns whether a damaged server has lost this write without a trace, and it is after `committed`. */
+  isUnproven(key: string, committed: LogPosition): boolean {
+    const write = this.#writes.get(key)!;
+    return this.#isForgotten(write) && comparePositions(write.position!, committed) > 0;
   }
 
   recordReturnedFile(lastIndex: number): void {
@@ -175,12 +181,15 @@ export class Oracle {
     return this.#acknowledged.some(({ isLost }) => isLost);
   }
 
+  #isForgotten(write: Write): boolean {
+    return this.#gaps.some((gap) => gap.writes.has(write) && gap.isForgotten(write.position!));
+  }
+
   #judgeLoss(server: string, write: Write): void {
     write.isLost = true;
-    const isForgotten = this.#gaps.some((gap) => gap.writes.has(write) && gap.isForgotten(write.position!));
     if (write.isGivenUp) {
       this.counts['lost by a recovery']++;
-    } else if (isForgotten) {
+    } else if (this.#isForgotten(write)) {
       this.counts['lost without a trace']++;
     } else if (write.holders.size > 0) {
       const holders = [...write.holders.keys()].join(' and ');
