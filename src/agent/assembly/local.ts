@@ -298,6 +298,7 @@ function checkTls({ config, settings, env }: AgentContext): CheckTls {
   if (!config.tls.forChecks) return { roots };
   return {
     roots,
+    agentName: config.tls.serverName || config.nodeName,
     get ca() {
       return settings.tlsFiles.ca.length === 0 ? undefined : settings.tlsFiles.ca;
     },

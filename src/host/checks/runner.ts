@@ -12,8 +12,8 @@ export interface CheckResult {
    */
   readonly isInconclusive?: boolean;
   /**
-   * Whether an inconclusive run was blocked by an engine that responds to other requests. The container itself may be
-   * the cause, so the check keeps its status only for a limited time.
+   * Whether an inconclusive run was blocked by an engine that responds to other requests, or by a lack of file
+   * descriptors. Nothing else would reveal a failure meanwhile, so the check keeps its status only for a limited time.
    */
   readonly isBlocked?: boolean;
 }

@@ -8,7 +8,7 @@ import { clusterPrerequisites } from '../../helpers/agents/cluster-kind.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { pause, reload, restart } from './disturbances/agent.ts';
 import { daemonRestart, longCopy, pausedDaemon } from './disturbances/docker.ts';
-import { failedProxy, silentResolver } from './disturbances/network.ts';
+import { agentCertificateName, failedProxy, silentResolver } from './disturbances/network.ts';
 import { deregistration, failureAndRecovery, scriptTimeout } from './disturbances/services.ts';
 import { AgentPair } from './support/agent-pair.ts';
 import { installCertificates } from './support/certificates.ts';
@@ -37,7 +37,7 @@ const serviceIdOf = (target: Target): string => `target-${targets.indexOf(target
 
 /** The longest come first, because only five run at a time. */
 const disturbances = [restart, longCopy, silentResolver, pause, scriptTimeout, failureAndRecovery, reload, failedProxy];
-const releaseDisturbances = [deregistration, pausedDaemon, daemonRestart];
+const releaseDisturbances = [deregistration, pausedDaemon, daemonRestart, agentCertificateName];
 
 /** The timeout of one comparison, in ms. It exceeds that of a wait, whose error shows the states. */
 const timeout = 300_000;

@@ -46,7 +46,12 @@ export const encryptionKeys = {
   tls_prefer_server_cipher_suites: bool('tls.preferServerCipherSuites', {
     help: "Prefers the agent's order of cipher suites to the client's.",
   }),
-  enable_agent_tls_for_checks: bool('tls.forChecks', { help: "Makes HTTPS checks present the agent's certificate." }),
+  enable_agent_tls_for_checks: bool('tls.forChecks', {
+    help: "Makes checks with TLS present the agent's certificate, and trust its CA. Without `tls_server_name`, they also accept a certificate for `server_name`.",
+  }),
+  server_name: text('tls.serverName', {
+    help: 'A further name that checks accept with `enable_agent_tls_for_checks`. The default is the node name.',
+  }),
   'auto_encrypt.tls': bool('autoEncrypt.tls', { help: 'On a client agent, requests a certificate from the servers.' }),
   'auto_encrypt.allow_tls': bool('autoEncrypt.allowTls', {
     help: 'On a server, signs certificates for client agents.',

@@ -75,7 +75,6 @@ export const keysWithoutEffect = {
   'ports.expose_max_port': port('ports.exposeMax', { default: 21_755, noEffect: '' }),
   'ports.proxy_min_port': port('ports.proxyMin', { default: 20_000, noEffect: '' }),
   'ports.proxy_max_port': port('ports.proxyMax', { default: 20_255, noEffect: '' }),
-  server_name: text('tls.serverName', { noEffect: '' }),
   primary_gateways: list('join.primaryGateways', {
     convert: expandTemplates,
     noEffect: '',

@@ -2,7 +2,8 @@
  * Formats connection errors like Go's net package, because users and tools that read check output expect those
  * messages.
  */
-import { hostPort } from '../../../base/lib/index.ts';
+import { fieldsOf, hostPort } from '../../../base/lib/index.ts';
+import type { CheckResult } from '../runner.ts';
 
 const connectTexts: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connect: connection refused',
@@ -50,4 +51,11 @@ export function dialErrorText(error: unknown, target: string): string {
   if (/wrong version number|packet length too long/i.test(message))
     return 'tls: first record does not look like a TLS handshake';
   return certificateTexts[code] ?? message;
+}
+
+/** Returns the result of a failed connection. If the agent has no free file descriptor, it has not tested the target. */
+export function dialFailure(error: unknown, output: string): CheckResult {
+  const code = fieldsOf(error)?.['code'];
+  const lacksDescriptor = code === 'EMFILE' || code === 'ENFILE';
+  return { status: 'critical', output, ...(lacksDescriptor && { isInconclusive: true, isBlocked: true }) };
 }

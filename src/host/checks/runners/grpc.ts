@@ -4,14 +4,13 @@
  */
 import type { LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction, type Socket } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import { messageOf, splitHostPort, startTimeout, withTimeout } from '../../../base/lib/index.ts';
 import { hostLookup } from '../../resolver/index.ts';
 import type { CheckRunner } from '../runner.ts';
 import { resolvedTarget } from './grpc-resolver.ts';
-import { type CheckTls, secureContextOf } from './tls-options.ts';
+import { type CheckTls, identityCheckOf, secureContextOf } from './tls-options.ts';
 
 /** Status codes by number, as Go prints them. */
 const codeNames = [
@@ -93,10 +92,10 @@ export function grpcRunner(options: {
       const credentials = options.useTls
         ? grpc.credentials.createFromSecureContext(secureContextOf(options.tls, options.skipVerify), {
             rejectUnauthorized: !options.skipVerify,
-            // The certificate must match the IP address, regardless of the placeholder SNI name below.
-            ...(isAddress
-              ? { checkServerIdentity: (_name, certificate) => checkServerIdentity(expectedName, certificate) }
-              : {}),
+            // The certificate must match an IP address, regardless of the placeholder SNI name below.
+            ...((endpoint !== undefined || isAddress) && {
+              checkServerIdentity: identityCheckOf(expectedName, options),
+            }),
           })
         : grpc.credentials.createInsecure();
       const serverName = isAddress ? placeholderServerName : resolved === undefined ? options.serverName : expectedName;

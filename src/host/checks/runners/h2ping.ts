@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import { splitHostPort } from '../../../base/lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText } from './dial-error.ts';
+import { dialErrorText, dialFailure } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
 import { connectToTarget } from './target-socket.ts';
 import type { CheckTls } from './tls-options.ts';
@@ -32,7 +32,7 @@ export function h2pingRunner(options: {
         output: `Failed to send ping to ${target}: timed out`,
       });
       await runProbe({ ...options, onTimeout, report, signal }, (end) => {
-        const fail = (error: unknown): void => end({ status: 'critical', output: dialErrorText(error, target) });
+        const fail = (error: unknown): void => end(dialFailure(error, dialErrorText(error, target)));
         let session: ClientHttp2Session | undefined;
         const ping = (connected: ClientHttp2Session): void => {
           if (connected.destroyed) return;

@@ -14,7 +14,7 @@ import { TailBuffer, hostPort, redactUrlAndQuery } from '../../../base/lib/index
 import { tailText } from '../output-limit.ts';
 import type { CheckStatus } from '../../../base/model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText } from './dial-error.ts';
+import { dialErrorText, dialFailure } from './dial-error.ts';
 import {
   decodeLocation,
   isSameTarget,
@@ -112,7 +112,7 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
         };
         exchange().then(
           () => end(result()),
-          (error: Error) => end(failure(error.message, run)),
+          (error: Error) => end(dialFailure(error.cause, failure(error.message, run).output)),
         );
         return () => {
           run.isEnded = true;

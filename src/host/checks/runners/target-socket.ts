@@ -2,13 +2,7 @@
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { dial, type DialOptions } from './dial.ts';
-import { type CheckTls, secureContextOf, serverNameOptions } from './tls-options.ts';
-
-export interface TargetTls {
-  readonly tls: CheckTls;
-  readonly skipVerify: boolean;
-  readonly serverName: string | undefined;
-}
+import { identityCheckOf, secureContextOf, sentServerName, type TargetTls } from './tls-options.ts';
 
 export interface TargetOptions extends DialOptions {
   readonly secure: TargetTls | undefined;
@@ -39,7 +33,8 @@ export function connectToTarget(
       host,
       secureContext: secureContextOf(secure.tls, secure.skipVerify),
       rejectUnauthorized: !secure.skipVerify,
-      ...serverNameOptions(secure.serverName ?? host),
+      servername: sentServerName(secure.serverName ?? host),
+      checkServerIdentity: identityCheckOf(host, secure),
       ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
     });
     // An error can arrive after the check has ended.

@@ -3,9 +3,10 @@ import type { LookupFunction, Socket } from 'node:net';
 import type { Clock, Timer } from '../../../base/interfaces/index.ts';
 import { splitHostPort, startTimeout } from '../../../base/lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText } from './dial-error.ts';
+import { dialErrorText, dialFailure } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
-import { connectToTarget, type TargetTls } from './target-socket.ts';
+import { connectToTarget } from './target-socket.ts';
+import type { TargetTls } from './tls-options.ts';
 
 /**
  * With `failOnClose`, the check passes only if the connection stays open this long, in ms. Docker's userland proxy
@@ -45,7 +46,7 @@ export function tcpRunner(options: {
           socket.once('end', () => end({ status: 'critical', output: `${kind} connect ${target}: ${closedText}` }));
           closeTimer = startTimeout(clock, Math.min(closeWaitMs, options.timeoutMs / 2), pass);
         };
-        const fail = (error: Error): void => end({ status: 'critical', output: dialErrorText(error, target) });
+        const fail = (error: Error): void => end(dialFailure(error, dialErrorText(error, target)));
         const onReady = options.failOnClose === true ? waitForClose : pass;
         const onConnect = (socket: Socket): void => {
           socket.once('error', fail);

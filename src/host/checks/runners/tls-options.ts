@@ -1,13 +1,15 @@
 /** The trusted CAs and the client certificate for checks that use TLS. */
 import { constants } from 'node:crypto';
 import { isIP } from 'node:net';
-import { checkServerIdentity, type ConnectionOptions, createSecureContext, type SecureContext } from 'node:tls';
+import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
 
 export interface CheckTls {
   /** The agent's own CA and certificate, given only with `enable_agent_tls_for_checks`. A reload changes them. */
   readonly ca?: string | Buffer | readonly (string | Buffer)[] | undefined;
   readonly cert?: string | Buffer | undefined;
   readonly key?: string | Buffer | undefined;
+  /** With that setting, Consul expects this name in every target's certificate, so it is accepted too. */
+  readonly agentName?: string | undefined;
   /**
    * Returns the root certificates (PEM) to trust if `ca` is not set, or undefined to use the built-in roots of Node.js.
    * It is called only when a TLS check first needs the roots.
@@ -54,12 +56,25 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
   return context;
 }
 
+export interface TargetTls {
+  readonly tls: CheckTls;
+  readonly skipVerify: boolean;
+  readonly serverName: string | undefined;
+}
+
+/** Returns the function that verifies the name in the certificate of `host`. The check's server name replaces the host. */
+export function identityCheckOf(host: string, { tls, serverName }: TargetTls): typeof checkServerIdentity {
+  const otherName = serverName ? undefined : tls.agentName;
+  return (_sentName, certificate) => {
+    const error = checkServerIdentity(serverName || host, certificate);
+    return otherName === undefined || checkServerIdentity(otherName, certificate) !== undefined ? error : undefined;
+  };
+}
+
 /**
- * Returns the options that require a certificate for `name`. An IP address is verified but not sent as the server name
- * (SNI), because TLS forbids that and newer versions of Node.js throw an error.
+ * Returns the server name to send (SNI). TLS forbids an IP address and a final dot (RFC 6066 §3). Newer versions of
+ * Node.js throw an error for the first, and HAProxy finds no certificate for the second.
  */
-export function serverNameOptions(name: string): Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> {
-  // A server name has no final dot (RFC 6066 §3), and HAProxy finds no certificate for one that has.
-  if (isIP(name) === 0) return { servername: name.replace(/\.$/, '') };
-  return { servername: '', checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) };
+export function sentServerName(name: string): string {
+  return isIP(name) === 0 ? name.replace(/\.$/, '') : '';
 }

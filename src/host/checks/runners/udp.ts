@@ -9,7 +9,7 @@ import type { Clock } from '../../../base/interfaces/index.ts';
 import { isLoopback, splitHostPort } from '../../../base/lib/index.ts';
 import { hostLookup } from '../../resolver/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText } from './dial-error.ts';
+import { dialErrorText, dialFailure } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
 
 export function udpRunner(options: {
@@ -28,10 +28,8 @@ export function udpRunner(options: {
         return Promise.resolve();
       }
       const passing = { status: 'passing', output: `UDP connect ${target}: Success` } as const;
-      const failureOf = (error: Error): CheckResult => ({
-        status: 'critical',
-        output: dialErrorText(error, target).replace(/^dial tcp/, 'dial udp'),
-      });
+      const failureOf = (error: Error): CheckResult =>
+        dialFailure(error, dialErrorText(error, target).replace(/^dial tcp/, 'dial udp'));
       let timeoutResult: CheckResult = { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
       return runProbe({ ...options, onTimeout: () => timeoutResult, report, signal }, (end) => {
         let socket: Socket | undefined;

@@ -1,4 +1,7 @@
-/** Disturbances of the host's resolver and proxy. */
+/** Disturbances of the host's resolver and proxy, and the agent's own TLS settings. */
+import { createServer } from 'node:https';
+import { join } from 'node:path';
+import { installCertificates } from '../support/certificates.ts';
 import { type Disturbance, type Expectation, failsInConsul } from '../support/expectations.ts';
 import { grpcServer, okServer } from '../support/servers.ts';
 import { closedAddress } from '../support/target-host.ts';
@@ -49,6 +52,26 @@ export const failedProxy: Disturbance = {
     const port = await host.listen(okServer());
     await agents.register('localhost', { HTTP: `http://localhost:${port}/` });
     await agents.register('named', { HTTP: `http://app.test:${port}/` });
+    await agents.waitForResults();
+  },
+};
+
+export const agentCertificateName: Disturbance = {
+  name: "checks use the agent's TLS settings",
+  services: {
+    otherName: { truth: ['passing'] },
+    valid: { truth: ['passing'], difference: failsInConsul('`enable_agent_tls_for_checks`') },
+    ipv6: { truth: ['critical'] },
+    fromUnknownRoot: { truth: ['critical'] },
+  },
+  async run(agents, host) {
+    const certificates = await installCertificates(host);
+    const ca = join(host.directory, 'root.pem');
+    await agents.start({}, { enable_agent_tls_for_checks: true, ca_file: ca, server_name: 'other.test' });
+    for (const name of ['otherName', 'valid', 'ipv6', 'fromUnknownRoot'] as const) {
+      const port = await host.listen(createServer(certificates[name], (_request, response) => response.end()));
+      await agents.register(name, { HTTP: `https://127.0.0.1:${port}/` });
+    }
     await agents.waitForResults();
   },
 };

@@ -30,9 +30,9 @@ export class AgentPair {
     this.both = [this.portolan, this.consul];
   }
 
-  async start(env: NodeJS.ProcessEnv = {}): Promise<void> {
+  async start(env: NodeJS.ProcessEnv = {}, keys: object = {}): Promise<void> {
     await this.#host.waitForResolver();
-    await Promise.all(this.both.map((agent) => agent.start(env)));
+    await Promise.all(this.both.map((agent) => agent.start(env, keys)));
   }
 
   /** Starts a Docker daemon, and then the agents. */

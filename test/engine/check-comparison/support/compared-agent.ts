@@ -38,9 +38,9 @@ export class ComparedAgent extends AgentLauncher {
     this.#api = { host: host.address, port: portsOf[kind].http };
   }
 
-  async start(variables: NodeJS.ProcessEnv): Promise<void> {
+  async start(variables: NodeJS.ProcessEnv, keys: object = {}): Promise<void> {
     const program = this.kind === 'consul' ? [realConsul()!] : [process.execPath, bundle];
-    const command = this.#host.commandFor([...program, 'agent', `-config-file=${this.configure({})}`]);
+    const command = this.#host.commandFor([...program, 'agent', `-config-file=${this.configure(keys)}`]);
     // Other variables are not inherited, because they could select this machine's proxies and CAs.
     const env = { PATH: process.env['PATH'], DOCKER_HOST: process.env['DOCKER_HOST'], AGENT: this.kind, ...variables };
     this.spawn(command, { env, cwd: this.#host.directory });
