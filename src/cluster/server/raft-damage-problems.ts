@@ -13,7 +13,8 @@ const namedFilesMax = 5;
 export const replacedLogAdvice =
   'The next start uses the new files. First save the current state with "portolan snapshot save -stale - > FILE" on ' +
   'this server, because its memory may have the only copy. Then stop it. If you have unpacked a copy of the data ' +
-  'directory, move all contents of the directory elsewhere and unpack the copy again. Then start the server.';
+  'directory, move all contents of the directory elsewhere and unpack the copy again. Then start the server. ' +
+  'If a single server should keep the newer writes, run "portolan snapshot restore - < FILE" afterwards.';
 
 /** The advice for a server that cannot repair its damaged files. */
 export const unsavedStateAdvice =
@@ -77,7 +78,8 @@ export function lostEntryProblems(loss: Loss | undefined, context: DamageContext
   const remedy =
     'If a backup is newer than the remaining data, restore it with "portolan snapshot restore - < FILE". Otherwise ' +
     'repeat the lost writes. Keep any moved or compressed files of raft/log, but do not put them back, because they ' +
-    'contradict the newer writes. Usual causes are a clean-up of *.log files, or a copy of a running server. To clear this ' +
+    'contradict the newer writes. To discard those writes instead, follow "Files that were put back" in docs/operations/data-directory.md. ' +
+    'Usual causes are a clean-up of *.log files, or a copy of a running server. To clear this ' +
     `problem, create ${describeAcceptanceFile(loss, context)}`;
   return [{ code: 'raft_entries_lost', subject: `${from}-${through}`, cause, remedy }];
 }

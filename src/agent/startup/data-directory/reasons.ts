@@ -7,8 +7,9 @@ export type Reason = Pick<ProblemReport, 'cause' | 'remedy'>;
 
 /** A restore replaces all state, and a former voter in a volume would wait for its lost peers, so the volumes must be new. */
 const snapshotSteps =
-  'stop all writes, run "docker exec CONTAINER portolan snapshot save - > backup.snap", and give every server a new, empty volume, even one that has a volume now. ' +
-  'Run "docker compose down" and "docker compose up -d", wait for a leader, and run "docker exec -i CONTAINER portolan snapshot restore - < backup.snap". With ACLs, both need -token.';
+  'stop all writes, run "docker exec CONTAINER portolan snapshot save - > backup.snap", and continue only if it succeeds. ' +
+  'Give every server a new, empty volume, even one that has a volume now. ' +
+  'Run "docker compose down" and "docker compose up -d", wait for a leader, and run "docker exec -i CONTAINER portolan snapshot restore - < backup.snap". With ACLs, add -token=TOKEN right after "save" and "restore".';
 
 const moveAdvice = `To move a cluster's state, ${snapshotSteps} If a majority of the servers keeps running, restore nothing: remove only this container, create it with an empty volume, and repeat its registrations through the API.`;
 
@@ -59,7 +60,7 @@ export const reasons = {
   },
   otherNode: (directory: string, name: string): Reason => ({
     cause: `The mount belongs to ${name === '' ? 'another node' : `the node ${name}`}.`,
-    remedy: `Give each agent its own volume. If this agent replaces that node, pass -data-dir=${directory}.`,
+    remedy: `Give each agent its own volume. If this agent replaces that node, pass -data-dir=${directory}. ${moveAdvice}`,
   }),
 };
 

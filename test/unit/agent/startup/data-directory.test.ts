@@ -87,6 +87,12 @@ test('only one of the agents that start together uses the mount, and the others 
   expect(results.flatMap(({ problems }) => problems)).toHaveLength(2);
 });
 
+test("a server that cannot use another node's mount is told to save its state before it gets a volume", async () => {
+  await startAndStop({ node: 'a' });
+  const { problems } = await start({ node: 'b' });
+  expect(problems).toMatchObject([{ remedy: expect.stringMatching(/snapshot save.*docker compose down/) }]);
+});
+
 test("a stopped node's directory is kept for it until another node selects it explicitly", async () => {
   await startAndStop({ node: 'a' });
   expect(await start({ node: 'b' })).toMatchObject(usesDefault('the node a'));
