@@ -85,6 +85,8 @@ export class Copies {
     const { disk } = host.machine;
     const describeLog = (paths: readonly string[]): string => paths.join(' ').replaceAll(/raft\/(log\/0+)?/g, '');
     hosts.note(`it has ${describeLog(disk.files())}, and gets ${describeLog([...files.keys()])}`);
+    // A server that refuses to start has recorded no loss, so an overwritten file may have been its only proof.
+    if (host.refusal !== undefined && disk.files().some((path) => files.has(path))) host.lastIndex = host.highestIndex;
     for (const [path, bytes] of files) {
       disk.replaceFile(path, bytes);
       hosts.recordChange(host, path);
