@@ -39,7 +39,7 @@ function daemonTexts({ message }: Error): { cause: string; remedy: string } {
   return {
     cause: `Container changes are not registered, and Docker checks keep their last status: ${message}.`,
     remedy:
-      'Check that the Docker daemon is running and that the agent can access it. The agent reconnects automatically.',
+      'Check that the Docker daemon is running and that the agent can access it. The agent keeps trying to connect.',
   };
 }
 
