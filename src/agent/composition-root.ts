@@ -12,6 +12,7 @@ import {
   parseFlags,
 } from '../base/config/index.ts';
 import { loopbackWarnings, sourceWarnings } from '../host/address/index.ts';
+import { enlargeThreadPool } from '../host/resolver/index.ts';
 import type { Clock, Logger, ProblemReporter } from '../base/interfaces/index.ts';
 import { compatibleVersion, messageOf, portolanVersion } from '../base/lib/index.ts';
 import type { ClusterReplacement, ServerStorage } from '../cluster/server/index.ts';
@@ -86,6 +87,7 @@ interface Invocation {
  * @returns the exit code.
  */
 export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
+  enlargeThreadPool();
   let loaded: StartupConfig;
   let ecsTask: EcsTaskNode | undefined;
   const printError = (text: string): unknown => io.stderr.write(isJournal(2, io.env) ? asJournalError(text) : text);

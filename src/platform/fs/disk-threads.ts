@@ -1,6 +1,6 @@
 /**
  * Limits the file operations that write to the data directory or the log file. Node.js runs file operations, name
- * resolution, compression and cryptography on one pool of four threads. Without the limit, a hung disk would occupy
+ * resolution, compression and cryptography on one small pool of threads. Without the limit, a hung disk would occupy
  * all of them, and health checks and compressed responses would wait too.
  */
 import { ConcurrencyLimiter } from '../../base/lib/index.ts';

@@ -9,10 +9,15 @@ export class ConcurrencyLimiter {
     this.#runsMax = runsMax;
   }
 
+  /** Whether a further task would have to wait. */
+  get isFull(): boolean {
+    return this.#running >= this.#runsMax;
+  }
+
   /** Runs `task` when a slot is free. */
   async run<T>(task: () => Promise<T>, { urgent = false } = {}): Promise<T> {
     const queue = urgent ? this.#urgent : this.#waiting;
-    if (this.#running >= this.#runsMax) await new Promise<void>((resolve) => queue.push(resolve));
+    if (this.isFull) await new Promise<void>((resolve) => queue.push(resolve));
     else this.#running++;
     try {
       return await task();

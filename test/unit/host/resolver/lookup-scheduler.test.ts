@@ -23,7 +23,13 @@ function setUp(overrides: Partial<LookupSchedulerDeps> = {}) {
     if (!name.startsWith('silent')) return found;
     return timeoutMs < hangMs ? 'timed out' : [];
   };
-  const scheduler = new LookupScheduler({ isLocal: (name) => name === 'localhost', inThread, inProcess, ...overrides });
+  const scheduler = new LookupScheduler({
+    threads: 2,
+    isLocal: (name) => name === 'localhost',
+    inThread,
+    inProcess,
+    ...overrides,
+  });
   const resolve = (name: string): Promise<unknown> =>
     scheduler.resolve(name, { family: 0, hints: 0 }).catch((error: Error) => error.message);
   const resultAfter = async (ms: number, name: string): Promise<unknown> => {
@@ -68,4 +74,22 @@ test('without processes, a local name resolves at once and another name waits fo
   void resolve('silent');
   expect(await resultAfter(0, 'localhost')).toEqual(found);
   expect(await resultAfter(hangMs, 'web')).toEqual(found);
+});
+
+test('without processes, a name that hangs leaves the other threads to other names', async () => {
+  const { resolve, resultAfter } = setUp({ threads: 4, inProcess: async () => 'unavailable' });
+  void resolve('silent');
+  expect(await resultAfter(0, 'web')).toEqual(found);
+});
+
+test('a slow resolver is asked once for each name, and no lookup starts again', async () => {
+  const slowMs = 1500;
+  const inThread = vi.fn<LookupSchedulerDeps['inThread']>(() => sleep(slowMs).then(() => found));
+  const inProcess = vi.fn<LookupSchedulerDeps['inProcess']>((_name, timeoutMs) =>
+    sleep(Math.min(timeoutMs, slowMs)).then(() => (timeoutMs < slowMs ? 'timed out' : found)),
+  );
+  const { resolve, resultAfter } = setUp({ threads: 4, inThread, inProcess });
+  for (const name of ['a', 'b', 'c']) void resolve(name);
+  expect(await resultAfter(slowMs + 200, 'd')).toEqual(found);
+  expect(inProcess.mock.calls.map(([name]) => name)).toEqual(['d']);
 });
