@@ -4,7 +4,7 @@ import type { ClusterPorts } from '../../host/cluster-ports/index.ts';
 import { EcsIntrospection } from '../../host/environment/index.ts';
 import type { ClusterPortTable } from '../../base/interfaces/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
-import { targetRoots } from '../../platform/net/system-roots.ts';
+import { targetRootsOf } from '../../platform/net/system-roots.ts';
 import {
   createRegistrator,
   EngineGauges,
@@ -294,7 +294,7 @@ function createRegistrators(
 
 /** Returns the TLS settings of checks. The agent's CA and certificate are getters, because a reload replaces them. */
 function checkTls({ config, settings, env }: AgentContext): CheckTls {
-  const roots = (): readonly string[] | undefined => targetRoots(env);
+  const roots = targetRootsOf(env);
   if (!config.tls.forChecks) return { roots };
   return {
     roots,

@@ -28,15 +28,47 @@ export function systemRoots(env: Environment): readonly string[] | undefined {
 }
 
 /**
- * Returns the certificates that checks and watch handlers trust. Unlike {@link systemRoots}, which also verifies agents
- * and login providers, they include the separate files in the system's directories.
+ * Returns a function that returns the certificates that checks and watch handlers trust. Unlike {@link systemRoots}, which
+ * also verifies agents and login providers, they include the separate files in the system's directories. The files are
+ * read at the first call. The function returns the same list until one of those certificates expires.
  */
-export function targetRoots(env: Environment): readonly string[] | undefined {
-  const own = new Set([...readDirectories(env['SSL_CERT_DIR'] || defaultDirectories), ...readBundle(env)]);
-  if (own.size === 0) return undefined;
-  // Most files repeat a certificate of the bundle, and parsing them twice would be slow.
-  const certificates = [...own].flatMap((content) => content.split(/^(?=-----BEGIN )/m));
-  return [...nodeRoots(env), ...new Set(certificates)];
+export function targetRootsOf(env: Environment): () => readonly string[] | undefined {
+  let latest: TargetRoots | undefined;
+  return () => {
+    if (latest === undefined || Date.now() > latest.validUntilMs) latest = readTargetRoots(env);
+    return latest.roots;
+  };
+}
+
+interface TargetRoots {
+  readonly roots: readonly string[] | undefined;
+  readonly validUntilMs: number;
+}
+
+function readTargetRoots(env: Environment): TargetRoots {
+  const split = (contents: readonly string[]): readonly string[] =>
+    contents.flatMap((content) => content.split(/^(?=-----BEGIN )/m));
+  const bundle = new Set(split(readBundle(env)));
+  // Most files repeat a certificate of the bundle, and parsing them would be slow.
+  const separate = [...new Set(split(readDirectories(env['SSL_CERT_DIR'] || defaultDirectories)))]
+    .filter((pem) => !bundle.has(pem))
+    .map((pem) => ({ pem, expiryMs: expiryOf(pem) }))
+    // OpenSSL prefers a trusted certificate, even an expired one, to the renewed one that a server sends.
+    .filter(({ expiryMs }) => expiryMs > Date.now());
+  const own = [...separate.map(({ pem }) => pem), ...bundle];
+  return {
+    roots: own.length === 0 ? undefined : [...nodeRoots(env), ...own],
+    validUntilMs: Math.min(...separate.map(({ expiryMs }) => expiryMs)),
+  };
+}
+
+/** Returns 0 for a text that is not a certificate. */
+function expiryOf(pem: string): number {
+  try {
+    return Date.parse(new (process.getBuiltinModule('node:crypto').X509Certificate)(pem).validTo);
+  } catch {
+    return 0;
+  }
 }
 
 function readBundle(env: Environment): readonly string[] {
@@ -78,8 +110,8 @@ function isRegularFile(path: string): boolean {
 
 /** Returns the connection options that trust {@link systemRoots}. */
 export const systemTrust = cachedTrust(systemRoots, {});
-/** Returns the connection options that trust {@link targetRoots}, including those that are not self-signed. */
-export const targetTrust = cachedTrust(targetRoots, { allowPartialTrustChain: true });
+/** Returns the connection options that trust {@link targetRootsOf}, including those that are not self-signed. */
+export const targetTrust = cachedTrust((env) => readTargetRoots(env).roots, { allowPartialTrustChain: true });
 
 /**
  * The files are read at each call, so a new CA needs no restart. They are parsed only when they have changed, because

@@ -38,7 +38,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     SSL_CERT_FILE:
       "A PEM file of CA certificates to trust instead of the system's bundle. Outbound HTTPS without a CA of its own trusts the bundle and Node.js's built-in CAs.",
     SSL_CERT_DIR:
-      'Directories of PEM files, separated by colons, whose CA certificates are trusted with that bundle. For checks and watch handlers, the default is `/etc/ssl/certs:/etc/pki/tls/certs`, and a trusted certificate need not be a root.',
+      'Directories of PEM files, separated by colons, whose CA certificates are trusted with that bundle. For checks and watch handlers, the default is `/etc/ssl/certs:/etc/pki/tls/certs`, and a trusted certificate need not be a root. They skip expired files there.',
     NODE_EXTRA_CA_CERTS: 'A PEM file of additional CA certificates to trust.',
     NOTIFY_SOCKET:
       'The socket on which the agent reports readiness to systemd. systemd sets it, and scripts do not inherit it.',

@@ -225,7 +225,7 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
   for (const [name, values] of Object.entries(options.header)) {
     const lower = name.toLowerCase();
     if (!sameHost && ['authorization', 'cookie', 'www-authenticate', 'host'].includes(lower)) continue;
-    const value = lower === 'host' ? (values[0] ?? url.host) : values.map(asUtf8Bytes);
+    const value = lower === 'host' ? values[0] || url.host : values.map(asUtf8Bytes);
     const known = defaultHeaderNames.get(lower);
     if (known !== undefined) delete headers[known];
     headers[name] = value;

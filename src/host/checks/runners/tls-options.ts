@@ -12,7 +12,7 @@ export interface CheckTls {
   readonly agentName?: string | undefined;
   /**
    * Returns the root certificates (PEM) to trust if `ca` is not set, or undefined to use the built-in roots of Node.js.
-   * It is called only when a TLS check first needs the roots.
+   * It is called only when a TLS check needs the roots, and must return the same list while they are unchanged.
    */
   readonly roots?: () => readonly string[] | undefined;
 }
@@ -37,9 +37,9 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
   const cached = contexts.get(tls) ?? new Map<boolean, CachedContext>();
   contexts.set(tls, cached);
   const known = cached.get(skipVerify);
-  const files = [tls.ca, tls.cert, tls.key];
-  if (known?.files.every((file, index) => file === files[index]) === true) return known.context;
   const { ca = skipVerify ? undefined : tls.roots?.(), cert, key } = tls;
+  const files = [ca, cert, key];
+  if (known?.files.every((file, index) => file === files[index]) === true) return known.context;
   const context = createSecureContext({
     ca: ca === undefined ? undefined : [ca].flat(),
     cert,
