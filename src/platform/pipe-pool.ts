@@ -22,11 +22,19 @@ const retryDelayMs = 10_000;
 /** The limit of unused pipes, each of which takes a descriptor. It is the limit of concurrent script checks. */
 const idlePipesMax = 64;
 
+/** How long a program's background processes may leave its input unread, in ms. A daemon may never read it. */
+const unreadInputMs = 60_000;
+
 export interface ChildPipe {
   /** The child's end. The caller closes it as soon as `spawn` has returned. */
   readonly descriptor: number;
   /** This process's end. */
   readonly stream: Socket;
+}
+
+/** Keeps writing the input of a program that has exited, because a background process may still read it. */
+export function releaseInput(pipe: ChildPipe | undefined): void {
+  pipe?.stream.unref().setTimeout(unreadInputMs, () => pipe.stream.destroy());
 }
 
 export class PipePool {

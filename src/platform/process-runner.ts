@@ -6,7 +6,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import type { Clock, ProcessResult, ProcessRunner, Timer } from '../base/interfaces/index.ts';
 import { startTimeout, TailBuffer } from '../base/lib/index.ts';
-import { type ChildPipe, PipePool } from './pipe-pool.ts';
+import { type ChildPipe, PipePool, releaseInput } from './pipe-pool.ts';
 
 /** Go's texts for why a program cannot start, by system error. */
 const startTexts: Readonly<Record<string, string>> = {
@@ -60,7 +60,8 @@ export class SystemProcessRunner implements ProcessRunner {
       for (const { descriptor } of pipes) closeSync(descriptor);
       return await result;
     } finally {
-      for (const { stream } of pipes) stream.destroy();
+      releaseInput(inputPipe);
+      outputPipe?.stream.destroy();
     }
   }
 
@@ -151,7 +152,6 @@ export class SystemProcessRunner implements ProcessRunner {
         else outputPipe.stream.once('close', () => ended(exitCode, signal));
       });
       child.once('exit', () => {
-        inputPipe?.stream.destroy();
         if (timedOut || options.signal?.aborted) stopWaitingForOutput();
       });
     });

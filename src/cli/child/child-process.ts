@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
-import type { ChildPipe } from '../../platform/pipe-pool.ts';
+import { type ChildPipe, releaseInput } from '../../platform/pipe-pool.ts';
 import { CliError, type CliIo } from '../command.ts';
 import type { ProcessTree } from './process-tree.ts';
 
@@ -73,7 +73,7 @@ export function startChild(
   // Write errors on stdin are ignored, because the child may exit without reading its input.
   child.stdin?.on('error', () => undefined);
   if (input !== undefined) (inputPipe?.stream ?? child.stdin)?.end(input);
-  child.once('close', () => inputPipe?.stream.destroy());
+  child.once('close', () => releaseInput(inputPipe));
   const exited = new Promise<string | undefined>((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) reject(startError(program, error));

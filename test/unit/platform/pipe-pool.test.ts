@@ -28,6 +28,11 @@ describe.runIf(process.platform === 'linux')('with pipes', () => {
     expect(await outputOf('echo done', input)).toBe('done\n');
   });
 
+  test('a background process gets the whole input after the program has exited', async () => {
+    const script = 'exec 3<&0; (while kill -0 $$ 2>/dev/null; do sleep 0.01; done; wc -c <&3) &';
+    expect(await outputOf(script, 'x'.repeat(120_000))).toBe('120000\n');
+  });
+
   test('concurrent programs get their own input and output', { tags: 'ci' }, async () => {
     const inputs = Array.from({ length: 20 }, (_, index) => `input ${index}`);
     expect(await Promise.all(inputs.map((input) => outputOf('cat /dev/stdin', input)))).toEqual(inputs);
