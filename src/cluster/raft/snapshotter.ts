@@ -41,7 +41,7 @@ export interface SnapshotterOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly snapshots: SnapshotStore;
-  readonly log: Pick<LogStore, 'assertNotReplaced'>;
+  readonly log: Pick<LogStore, 'assertNotReplaced' | 'expectSnapshot'>;
   readonly stateMachine: StateMachine;
   /** A read-only view of the core. */
   readonly core: Pick<RaftCore, 'last' | 'snapshot' | 'termOf'>;
@@ -218,6 +218,7 @@ export class Snapshotter {
       const meta = await this.#store({ ...position, configuration, configurationIndex }, async (sink) => {
         for await (const chunk of sliceSnapshotStream(body?.chunks ?? [], clock)) await sink.write(chunk);
         if (sink.size !== request.Size) throw new Error('short read');
+        await this.#options.log.expectSnapshot(position.index);
       });
       await applier.exclusively(async () => {
         if (position.index <= applier.appliedIndex) return;

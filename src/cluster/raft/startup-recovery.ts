@@ -48,7 +48,7 @@ export async function recover(stores: RecoveryOptions): Promise<Recovered> {
   if (lossFile !== undefined && loss !== lossFile.recovered) await finish(lossFile.write(loss));
   // A log that was put back can have entries without which the cluster has continued, and a leader would replace them.
   const mayHaveReturned = lossFile?.recovered !== undefined || last.term < (loss?.awaited?.term ?? 0);
-  if (!isLogUsable || mayHaveReturned) log.preserveFiles();
+  if (mayHaveReturned || !(isLogUsable || log.wasSupersededBy(position.index))) log.preserveFiles();
   if (log.isDamaged) {
     logger.warn('files in raft/log are damaged; keeping the entries that continue the snapshot', {
       last_index: last.index,

@@ -813,6 +813,8 @@ function withoutSync(log: LogStore): LogStore {
     rewriteFrom: (index) => log.rewriteFrom(index),
     assertNotReplaced: () => log.assertNotReplaced(),
     preserveFiles: () => log.preserveFiles(),
+    expectSnapshot: (index) => log.expectSnapshot(index),
+    wasSupersededBy: (index) => log.wasSupersededBy(index),
     keptFiles: log.keptFiles,
     close: () => log.close(),
   };

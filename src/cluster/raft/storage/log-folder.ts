@@ -7,12 +7,18 @@ import { holdsData, KeptFiles } from './kept-files.ts';
 import { listSegments, type Segment } from './segment-files.ts';
 import { inspectSegment, replacedFileError, type SegmentState } from './segment-inspection.ts';
 
+/** An empty file with this prefix says that a log with a given last entry is the server's own, although a snapshot is newer. */
+const markerPrefix = 'superseded-';
+const markerOf = (lastIndex: number, snapshotIndex: number): string =>
+  `${markerPrefix}${lastIndex}-by-${snapshotIndex}`;
+
 export class LogFolder {
   readonly kept: KeptFiles;
   readonly #disk: Disk;
   readonly #directory: string;
   /** The paths of the log files at the last `refresh`. */
   #seenPaths: readonly string[] = [];
+  #markers: readonly string[] = [];
 
   constructor(disk: Disk, directory: string, logger: Logger) {
     this.#disk = disk;
@@ -23,6 +29,23 @@ export class LogFolder {
   async refresh(): Promise<void> {
     this.#seenPaths = await listSegments(this.#disk, this.#directory);
     await this.kept.refresh();
+    this.#markers = await this.#listMarkers();
+  }
+
+  /** It ignores errors, because without the marker, a crash only leaves a renamed file. */
+  async markSuperseded(lastIndex: number, snapshotIndex: number): Promise<void> {
+    try {
+      const file = await this.#disk.open(`${this.#directory}/${markerOf(lastIndex, snapshotIndex)}`, { create: true });
+      await file.close();
+      await this.#disk.syncDirectory(this.#directory);
+    } catch {
+      // The snapshot's own write reports a failed disk.
+    }
+  }
+
+  /** Returns whether the marker existed at the last `refresh`. */
+  isSuperseded(lastIndex: number, snapshotIndex: number): boolean {
+    return this.#markers.includes(markerOf(lastIndex, snapshotIndex));
   }
 
   /**
@@ -55,5 +78,10 @@ export class LogFolder {
     for (const path of paths) await (deletable.has(path) ? this.#disk.remove(path) : this.kept.rename(path));
     this.#seenPaths = this.#seenPaths.filter((path) => !paths.includes(path));
     await this.#disk.syncDirectory(this.#directory);
+    for (const name of await this.#listMarkers()) await this.#disk.remove(`${this.#directory}/${name}`);
+  }
+
+  async #listMarkers(): Promise<readonly string[]> {
+    return (await this.#disk.list(this.#directory)).filter((name) => name.startsWith(markerPrefix));
   }
 }

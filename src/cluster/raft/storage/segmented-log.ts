@@ -214,6 +214,14 @@ export class SegmentedLog implements LogStore {
     this.#preservedIndex = this.lastIndex;
   }
 
+  async expectSnapshot(index: number): Promise<void> {
+    if (this.lastIndex > 0) await this.#folder.markSuperseded(this.lastIndex, index);
+  }
+
+  wasSupersededBy(index: number): boolean {
+    return this.#folder.isSuperseded(this.lastIndex, index);
+  }
+
   append(entries: readonly LogEntry[]): Promise<void> {
     const first = entries[0];
     if (first === undefined) return this.#change(async () => {});

@@ -66,6 +66,10 @@ export interface LogStore {
   assertNotReplaced(): void;
   /** Declares that the current files may have been put back. A truncation or reset then keeps them under other names. */
   preserveFiles(): void;
+  /** Records that a leader's snapshot at `index` is about to replace the log. It never rejects. */
+  expectSnapshot(index: number): Promise<void>;
+  /** Returns whether the log is the one for which an earlier process expected that snapshot, so that it was not put back. */
+  wasSupersededBy(index: number): boolean;
   /** The names of the files that were kept instead of being deleted or cut, as long as they exist. */
   readonly keptFiles: readonly string[];
   close(): Promise<void>;

@@ -23,8 +23,8 @@ export function groupFiles(disk: FaultyDisk): ReadonlyMap<string, readonly strin
   const paths = disk.files();
   const lastSegment = paths.findLast(isSegment);
   const groups = new Map<string, string[]>();
-  // No server reads the renamed or moved files.
-  for (const path of paths.filter((each) => !each.includes('.kept-') && !each.startsWith(movedFolder))) {
+  // No server reads the renamed or moved files, and a marker has no contents.
+  for (const path of paths.filter((each) => !/\.kept-|\/superseded-/.test(each) && !each.startsWith(movedFolder))) {
     const segmentKind = path === lastSegment ? 'last segment' : 'older segment';
     const kind = isSegment(path) ? segmentKind : path.slice(path.lastIndexOf('/') + 1);
     groups.set(kind, [...(groups.get(kind) ?? []), path]);

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { openRaftDirectory } from '../../../../src/cluster/raft/index.ts';
 import { recover } from '../../../../src/cluster/raft/startup-recovery.ts';
-import { bootstrap, Cluster } from './node-cluster.ts';
+import { bootstrap, Cluster, members } from './node-cluster.ts';
 import { ListMachine, quietLogger } from './support.ts';
 
 type Files = ReadonlyMap<string, Buffer>;
@@ -116,6 +116,27 @@ describe('a stopped server', () => {
     diskOf(cluster).remove(`raft/log/${nodeOf(cluster).health.keptFiles[0]}`);
     await cluster.clock.advance(checkMs);
     expect(nodeOf(cluster).health.keptFiles).toEqual([]);
+  });
+
+  test("the server's own log is not kept if it stops while it installs a leader's snapshot", async () => {
+    const cluster = new Cluster();
+    for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
+    await cluster.settle(nodeOf(cluster).bootstrap(members('a', 'b', 'c')));
+    await write(cluster, ['first']);
+    await cluster.stop('a');
+    await write(cluster, numbered('later', 60));
+    await cluster.settle((await cluster.leader()).snapshot());
+    await cluster.start('a');
+    let isRestoring = false;
+    cluster.machines.get('a')!.restore = () => new Promise(() => (isRestoring = true));
+    await cluster.clock.advanceUntil(() => isRestoring, 60_000);
+    await cluster.stop('a');
+    expect(await stateAfterStart(cluster)).toHaveLength(61);
+    expect(
+      diskOf(cluster)
+        .files()
+        .filter((path) => /^raft\/log\/.*(?<!\.log)$/.test(path)),
+    ).toEqual([]);
   });
 
   test('a log whose entries the leader replaces is kept', async () => {
