@@ -39,7 +39,7 @@ export async function awaitEngine(
   const facts = await deps.collect();
   const withoutWait = { facts, hasTimedOut: false };
   if (engine === null || facts.docker.state !== 'absent') return withoutWait;
-  if (engine.endpoint === `unix://${defaultSocket}` && !(await probes.fileExists(defaultSocket))) return withoutWait;
+  if (!(await maySocketAppear(engine, probes))) return withoutWait;
   if (!(await hasOnlyContainerAddress(config, facts, probes))) return withoutWait;
   const member = await findOutsideMember(config, facts, deps);
   if (member === undefined) return withoutWait;
@@ -64,6 +64,14 @@ export async function awaitEngine(
     await stopStandby();
     problems.clear('address_missing');
   }
+}
+
+async function maySocketAppear({ endpoint }: DockerEngine, { fileExists }: EngineWaitDeps['probes']): Promise<boolean> {
+  const path = /^unix:\/\/(.+)/.exec(endpoint)?.[1];
+  if (path === undefined) return true;
+  // Docker creates a directory in place of a missing source of a mount, and only a directory has this entry.
+  if (await fileExists(`${path}/.`)) return false;
+  return path !== defaultSocket || (await fileExists(path));
 }
 
 async function hasOnlyContainerAddress(

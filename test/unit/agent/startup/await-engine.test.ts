@@ -100,6 +100,7 @@ test.each<[string, Scene]>([
 
 test.each<[string, Scene]>([
   ['no socket', { endpoint: defaultEndpoint }],
+  ['a directory as its socket', { endpoint: 'unix:///docker.sock', files: { '/docker.sock/.': '' } }],
   ['no permission for the socket', { failure: fails(undefined, 'EACCES') }],
   ['a proxy that denies all requests', { failure: fails(403) }],
   ['a proxy that denies inspections', { failure: fails(403), failsOnlyInspection: true }],
