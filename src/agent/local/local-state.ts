@@ -236,10 +236,11 @@ export class LocalState {
     this.#changed(true, check.ServiceID);
   }
 
-  /** Gives checks new IDs, by their former ones, and keeps their results. */
-  renameChecks(newIds: ReadonlyMap<string, string>): void {
+  /** Copies checks with their results to new IDs, by their former ones. The caller replaces or removes the former. */
+  copyChecks(newIds: ReadonlyMap<string, string>): void {
     const renamed = [...newIds].map(([formerId, id]) => ({ ...this.#checks.get(formerId)!, id }));
-    for (const formerId of newIds.keys()) this.removeCheck(formerId);
+    // The time belongs to the check, not to another one that gets its former ID.
+    for (const formerId of newIds.keys()) this.#checks.get(formerId)!.criticalSinceMs = undefined;
     for (const { id, check, definition, token, origin, criticalSinceMs } of renamed) {
       this.setCheck({ check: { ...check, CheckID: id }, definition: { ...definition, id }, token, origin });
       this.#checks.get(id)!.criticalSinceMs = criticalSinceMs;

@@ -238,7 +238,8 @@ export class Registry {
     { replaceExistingChecks, origin, keepsCheck, restartedChecks = [] }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
-    const renaming = origin === 'file' ? this.#renameChecks(service.ID, checks) : [];
+    const newIds = origin === 'file' ? this.#findRenamedChecks(service.ID, checks) : new Map<string, string>();
+    const renaming = this.#renameChecks(newIds);
     // A non-container service can replace a container's service that has the same ID. The container's checks are then
     // dropped, because they would mark the new service as failed when the container exits.
     const replacesContainer =
@@ -259,7 +260,8 @@ export class Registry {
     state.setService({ service, token, origin });
     for (const id of [...dropped, ...restartedChecks]) this.#removeCheck(id);
     const newChecks = checks.filter(({ check }) => !state.checks.has(check.CheckID));
-    for (const registration of checks) this.#setCheck(registration, token, origin);
+    for (const registration of checks)
+      this.#setCheck(registration, token, origin, newIds.has(registration.check.CheckID));
     await Promise.all([
       origin === 'file' ? undefined : this.#persistence?.saveService({ service, token }),
       ...checks.map((registration) => this.#saveCheck(registration, newChecks.includes(registration), token, origin)),
@@ -268,16 +270,18 @@ export class Registry {
     ]);
   }
 
-  /** Keeps the results and timers of the checks whose generated ID is their only change. Returns the pending writes. */
-  #renameChecks(serviceId: string, checks: readonly CheckRegistration[]): readonly (Promise<void> | undefined)[] {
-    const state = this.#state;
-    const current = [...state.checkIdsOf(serviceId)].map((id) => state.checks.get(id)!);
-    const newIds = findRenamedChecks(
+  #findRenamedChecks(serviceId: string, checks: readonly CheckRegistration[]): ReadonlyMap<string, string> {
+    const current = [...this.#state.checkIdsOf(serviceId)].map((id) => this.#state.checks.get(id)!);
+    return findRenamedChecks(
       current.filter(({ origin }) => origin === 'file'),
       checks,
     );
+  }
+
+  /** Keeps the results and timers of the checks whose generated ID is their only change. Returns the pending writes. */
+  #renameChecks(newIds: ReadonlyMap<string, string>): readonly (Promise<void> | undefined)[] {
     const reportedIds = [...newIds].filter(([formerId]) => this.#hasReported.has(formerId)).map(([, id]) => id);
-    state.renameChecks(newIds);
+    this.#state.copyChecks(newIds);
     this.#checks.rename(newIds);
     const affectedIds = new Set([...newIds].flat());
     for (const id of affectedIds) this.#hasReported.delete(id);
@@ -656,8 +660,9 @@ export class Registry {
    * Stores a check and starts it. A check that is registered again keeps its last result, even across a restart. If it
    * were reset to the definition's initial status, a dead instance could count as healthy until the next run. Only the
    * registrator can override the last result, because it reports the container's current state.
+   * @param reusesId Whether the ID belonged to a renamed check. Its status stays until the early run, so that its sessions survive.
    */
-  #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin): void {
+  #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin, reusesId = false): void {
     const id = check.CheckID;
     const previous = this.#state.checks.get(id)?.check;
     const restored = previous === undefined ? this.#takeRestoredState(id, definition) : undefined;
@@ -669,17 +674,21 @@ export class Registry {
     // container becomes discoverable as soon as it responds.
     const service = this.#state.services.get(check.ServiceID)?.service;
     const container = containerOf(service);
+    const earlyRunDelayMs = origin === 'file' ? 0 : apiEarlyRunDelayMs;
     this.#checks.add(id, definition, {
       status: Status,
       output: Output,
       runsEagerly: container !== undefined,
-      earlyRunDelayMs: origin === 'file' ? 0 : apiEarlyRunDelayMs,
+      // People use an initial status of passing or warning as a grace period.
+      earlyRunDelayMs: (reusesId ? check.Status : Status) === 'critical' ? earlyRunDelayMs : undefined,
       container,
       containerPort: container === undefined ? service?.Port || undefined : tcpPortOf(service),
       isFromLabels: container !== undefined && isContainerCheckId(id, check.ServiceID),
       token,
       ...(restored === undefined ? {} : { restored: true }),
     });
+    // A restored TTL check does not run, so its saved result starts the time until deregistration.
+    if (restored?.expiresAtMs !== undefined) this.#state.updateCheck(id, Status, Output);
   }
 
   async #readStates(): Promise<void> {

@@ -98,8 +98,8 @@ interface InitialState {
    * first passes.
    */
   readonly runsEagerly?: boolean;
-  /** The delay before the early runs, in ms. Only a critical check has them, unless it runs immediately anyway. */
-  readonly earlyRunDelayMs?: number;
+  /** The delay before the early runs, in ms. Without it, or if the check runs immediately anyway, there are none. */
+  readonly earlyRunDelayMs?: number | undefined;
   /** The ID of the container that the check's service belongs to. */
   readonly container?: string | undefined;
   /** The service's TCP port inside its container. The first run of a command waits until the container listens on it. */
@@ -336,10 +336,9 @@ class CheckManager implements Checks {
     return { kind: 'interval', check };
   }
 
-  /** A check that starts as passing or warning has no early runs, because people use that status as a grace period. */
   #earlyRuns(definition: CheckDefinition, initial: InitialState, intervalMs: number): EarlyRunOptions | undefined {
     const { earlyRunDelayMs: delayMs, containerPort: port } = initial;
-    if (delayMs === undefined || initial.status !== 'critical') return undefined;
+    if (delayMs === undefined) return undefined;
     const { dockerContainerId: container = '', scriptArgs } = definition;
     const type = checkTypeOf(definition);
     const limiter = this.#limiter(`early ${type}`, earlyRunSlots);

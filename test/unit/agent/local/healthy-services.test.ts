@@ -197,7 +197,9 @@ describe('a reload that changes generated IDs', () => {
   test.each([
     ['dead a', 'a', 'passing'],
     ['a', 'a new', 'passing critical'],
-    ['a b', 'new a b', 'critical passing passing'],
+    ['a b', 'new a b', 'passing passing passing'],
+    ['a b', 'b new', 'passing passing'],
+    ['a b', 'dead a b', 'passing passing passing'],
     ['a dead b', 'dead b', 'critical passing'],
     ['a dead', 'dead a', 'critical passing'],
     ['a a', 'a', 'passing'],
@@ -339,4 +341,15 @@ describe('a command in a container', () => {
     await clock.advance(1.5 * minuteMs);
     expect(statuses()).toEqual([]);
   });
+});
+
+test('a restored TTL check that has failed is deregistered before its TTL ends', async () => {
+  const first = await startAgent();
+  await first.register({ ttlMs: hourMs, ...deregistering });
+  await first.registry.updateTtlCheck('service:web', 'critical', 'failed');
+  const { clock, registry, statuses } = await startAgent(...(await first.stop()));
+  await registry.restore();
+  expect(statuses()).toEqual(['critical']);
+  await clock.advance(91_000);
+  expect(statuses()).toEqual([]);
 });
