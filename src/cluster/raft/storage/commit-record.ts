@@ -4,7 +4,8 @@
  * before it has lost entries, and the configuration says which other servers may have them.
  *
  * The position is only a lower bound, so a missing, old or damaged record only hides such a loss. The file is synced
- * only when it is closed. It is overwritten in place, which usually works even on a full disk.
+ * only when it is closed, and when the configuration changes, because an outdated list of voters could let the server
+ * give up entries that a new voter has. It is overwritten in place, which usually works even on a full disk.
  *
  * Format (little-endian): index (f64), term (f64), CRC-32C of both (u32). Then optionally: the configuration's index (f64),
  * its length (u32), its msgpack encoding, and the CRC-32C of those three XOR the first checksum (u32). Releases up to 0.7.0
@@ -44,6 +45,8 @@ export class CommitRecord {
   #file: DiskFile | undefined;
   #unwritten: Content | undefined;
   #isWriting = false;
+  /** The index of the configuration that this process has last synced. */
+  #syncedIndex: number | undefined;
   #lastWrite: Promise<void> = Promise.resolve();
 
   private constructor(disk: Disk, path: string, clock: Clock, recovered: Content) {
@@ -93,14 +96,18 @@ export class CommitRecord {
   #flush(): Promise<void> {
     const content = this.#unwritten;
     this.#unwritten = undefined;
-    if (content !== undefined) this.#lastWrite = this.#lastWrite.then(() => this.#write(encodeRecord(content)));
+    if (content !== undefined) this.#lastWrite = this.#lastWrite.then(() => this.#write(content));
     return this.#lastWrite;
   }
 
-  async #write(bytes: Buffer): Promise<void> {
+  async #write(content: Content): Promise<void> {
     try {
       this.#file ??= await this.#disk.open(this.#path, { create: true });
-      await this.#file.write(bytes, 0);
+      await this.#file.write(encodeRecord(content), 0);
+      if (content.configuration?.index === this.#syncedIndex) return;
+      await this.#file.sync();
+      await this.#disk.syncDirectory(this.#path.slice(0, this.#path.lastIndexOf('/')));
+      this.#syncedIndex = content.configuration?.index;
     } catch {
       // The error is ignored, because the record is optional and the writes to the log detect a disk failure.
       await this.#closeFile();

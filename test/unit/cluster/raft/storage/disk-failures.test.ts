@@ -8,6 +8,7 @@ import { DirectorySnapshotStore, openRaftDirectory } from '../../../../../src/cl
 import { FaultyDisk } from '../../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
+import { members } from '../node-cluster.ts';
 import { command, quietLogger } from '../support.ts';
 
 let clock: VirtualClock;
@@ -138,4 +139,18 @@ test('a snapshot fails while the Raft directory is missing, and does not recreat
   expect(readdirSync(root)).toEqual(['moved']);
   renameSync(join(root, 'moved'), join(root, 'raft'));
   expect(await (await snapshots.create(point)).commit()).toMatchObject({ Index: 5 });
+});
+
+test('a power cut never returns the commit record to an earlier list of voters', async () => {
+  const grown = { index: 5, configuration: members('a', 'b', 'c') };
+  for (const seed of seeds) {
+    newDisk(seed);
+    const { commitRecord } = await open();
+    commitRecord!.update({ index: 2, term: 2 }, { index: 1, configuration: members('a') });
+    await clock.advance(100);
+    commitRecord!.update({ index: 6, term: 2 }, grown);
+    await clock.advance(100);
+    disk.crash();
+    expect((await open()).commitRecord!.recoveredConfiguration, `seed ${seed}`).toEqual(grown);
+  }
 });
