@@ -8,6 +8,7 @@ import { type Files, type Host, type Hosts, stops } from './hosts.ts';
 
 /** The longest time for which a server keeps running with the returned files, in ms. It covers two file checks. */
 const runningMsMax = 5_000;
+const termPath = 'raft/term';
 
 export class Copies {
   readonly #hosts: Hosts;
@@ -44,7 +45,7 @@ export class Copies {
     hosts.count(event);
     hosts.note(`${event}: ${host.machine.name}`);
     if (archive === undefined) this.#write(host, host.removedFiles);
-    else this.#unpack(host, archive);
+    else this.#unpack(host, this.#withoutForgottenVote(host, archive));
     host.removedFiles.clear();
 
     await hosts.wait(this.#random.next() * runningMsMax);
@@ -65,6 +66,19 @@ export class Copies {
       if (disk.files().some((path) => path.includes('.kept-'))) hosts.count('renamed file');
       host.returnedKeys.clear();
     }
+  }
+
+  /**
+   * A server that forgets its vote can help to elect a second leader in that term, which Raft cannot survive. The term file
+   * therefore stays while another server could still campaign for that term. The manual states this limit.
+   */
+  #withoutForgottenVote(host: Host, archive: Files): Files {
+    const termOf = ({ machine, lastTerm }: Host): number => machine.process?.node.term ?? lastTerm;
+    const { disk } = host.machine;
+    const isTermOpen = this.#hosts.all.some((other) => !other.isGone && termOf(other) < termOf(host));
+    return isTermOpen && disk.files().includes(termPath)
+      ? new Map(archive).set(termPath, disk.readFile(termPath))
+      : archive;
   }
 
   #unpack(host: Host, archive: Files): void {

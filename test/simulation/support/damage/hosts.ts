@@ -46,6 +46,8 @@ export interface Host {
   lastIndex: number;
   /** The highest index that its log has ever reached. */
   highestIndex: number;
+  /** Its term when it last stopped. */
+  lastTerm: number;
   /** An earlier copy of this data directory. */
   archive: Files | undefined;
   /** The log files that were intact when they were emptied or removed, as a rotation keeps them. */
@@ -275,6 +277,7 @@ export class Hosts {
     if (machine.process === undefined) return;
     this.note(`${how} of ${this.#describePosition(host)}`);
     host.lastIndex = machine.process.node.lastIndex;
+    host.lastTerm = machine.process.node.term;
     // The repair of a running server may have removed entries.
     const missingIndex = machine.process.node.health.loss?.missing?.through ?? 0;
     host.highestIndex = Math.max(host.highestIndex, host.lastIndex, missingIndex);
@@ -331,6 +334,7 @@ function newDirectory(): Omit<Host, 'machine'> {
     ids: new Set(),
     lastIndex: 0,
     highestIndex: 0,
+    lastTerm: 0,
     archive: undefined,
     removedFiles: new Map(),
     returnedKeys: new Map(),
