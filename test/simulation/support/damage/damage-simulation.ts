@@ -150,7 +150,9 @@ export class DamageSimulation {
     const stopped = this.#random.chance(0.7) ? this.#shuffle(hosts.all) : this.#pickSome(hosts.all);
     for (const host of stopped) await hosts.stop(host, this.#random.pick(stops));
     for (const host of this.#pickSome(stopped)) {
-      if (this.#random.chance(0.15)) useFormerCommitRecord(host.machine.disk);
+      // That record lists no voters. After a recovery, the snapshot lists too few, and the manual states that limit.
+      if (this.#random.chance(0.15) && !hosts.counts.has('recover with peers.json'))
+        useFormerCommitRecord(host.machine.disk);
       this.#damage(host);
     }
   }
