@@ -176,9 +176,15 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           Checks: [
             { Name: 'ttl', TTL: '30m', Notes: 'some', Status: 'warning' },
             { Name: 'tcp', TCP: '127.0.0.1:8500', Interval: '1s', Timeout: '5s' },
-            // These two checks must not run during the test. A check first runs at a random time within its interval.
-            { Name: 'script', Args: ['true'], Interval: '500h', SuccessBeforePassing: 2 },
-            { Name: 'http', HTTP: 'http://127.0.0.1:8500/v1/status/leader', Interval: '500h', Header: { A: ['b'] } },
+            // These two checks must not run during the test. With an initial status, the first run is at a random time within the interval.
+            { Name: 'script', Args: ['true'], Interval: '500h', Status: 'warning', SuccessBeforePassing: 2 },
+            {
+              Name: 'http',
+              HTTP: 'http://127.0.0.1:8500/v1/status/leader',
+              Interval: '500h',
+              Status: 'passing',
+              Header: { A: ['b'] },
+            },
           ],
         },
         {
