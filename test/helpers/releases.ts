@@ -16,6 +16,7 @@ const releaseCommits = {
   '0.5.0': '238165c7',
   '0.6.0': '9fc065ba',
   '0.7.0': 'fe3e438e',
+  '0.8.0': 'e213dde2',
 } as const;
 const repository = join(import.meta.dirname, '../..');
 

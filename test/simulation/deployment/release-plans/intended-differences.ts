@@ -240,7 +240,7 @@ export const rows: readonly Row[] = [
       options.hosts === undefined,
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason: 'With x-shared-data, "order: start-first" takes effect for any service but a recognizable database.',
     matches: (found) =>
       isChange(found, 'method', anyReplacement, overlap) &&
@@ -249,12 +249,12 @@ export const rows: readonly Row[] = [
       !isRecognizableDatabase(found),
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason: 'A task that starts no second server of a database is accepted.',
     matches: (found) => isLiftedRefusal(found, secondServer) && !startsSecondServer(found),
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason: 'For a recognizable database, --confirm-volumes lets a task with a command start a second server.',
     matches: (found) =>
       isLiftedRefusal(found, secondServer) &&
@@ -263,12 +263,12 @@ export const rows: readonly Row[] = [
       warns(found, 'a second server'),
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason: "Two projects may share what is not a database's data.",
     matches: (found) => isLiftedRefusal(found, otherProject) && !namesDatabaseFiles(found),
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason:
       'A second server of an unknown database causes a warning instead of a refusal, and none with x-shared-data.',
     matches: (found) =>
@@ -277,12 +277,12 @@ export const rows: readonly Row[] = [
       (declaresSharedData(found) || warns(found, 'a second server') || warns(found, ' still does.')),
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason: 'A worker that recycles itself does not fail a command.',
     matches: (found) => isLiftedRefusal(found, notReady) && natureOf(found) === 'recycling worker',
   },
   {
-    since: 'checkout',
+    since: '0.8.0',
     reason:
       'As with Compose, a new container inherits the mount at a VOLUME path that the file leaves without a source.',
     matches: (found) =>
