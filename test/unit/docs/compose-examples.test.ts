@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { exposing, planDerived } from '../deployment/derived-sample.ts';
+import { derived, exposing } from '../deployment/derived-sample.ts';
+import { withPaths } from '../deployment/path-sample.ts';
+import { plan } from '../deployment/sample.ts';
 
 interface PrintedService {
   readonly command?: string | readonly string[];
@@ -13,7 +15,7 @@ interface PrintedService {
 
 interface PrintedFile {
   readonly name: string;
-  readonly 'x-portolan': unknown;
+  readonly 'x-portolan'?: { readonly paths?: object };
   readonly services: Readonly<Record<string, PrintedService>>;
   readonly volumes?: object;
 }
@@ -32,7 +34,9 @@ function filesOf(page: string): PrintedFile[] {
 
 /** Expands the short forms as `docker compose config` does, and selects the sample's image. */
 function resolved({ command, healthcheck, volumes = [], ...others }: PrintedService): object {
-  const mounts = volumes.map((each) => each.split(':')).map(([source, target]) => ({ type: 'volume', source, target }));
+  const mounts = volumes
+    .map((each) => each.split(':'))
+    .map(([source = '', target]) => ({ type: source.startsWith('.') ? 'bind' : 'volume', source, target }));
   return {
     ...others,
     image: 'app:2',
@@ -40,6 +44,21 @@ function resolved({ command, healthcheck, volumes = [], ...others }: PrintedServ
     healthcheck: typeof healthcheck?.test === 'string' ? { test: ['CMD-SHELL', healthcheck.test] } : healthcheck,
     volumes: mounts,
   };
+}
+
+/** Plans the first deployment of a file in strict mode. Git tracks the files in each of its relative paths. */
+function planOf(file: PrintedFile): ReturnType<typeof plan> {
+  const { name, 'x-portolan': block } = file;
+  const services = Object.entries(file.services).map(([key, service]) => [key, resolved(service)]);
+  const volumes = Object.keys(file.volumes ?? {}).map((key) => [key, { name: `${name}_${key}` }]);
+  const sample = derived({
+    services: Object.fromEntries(services),
+    topLevel: { name, 'x-portolan': block, volumes: Object.fromEntries(volumes) },
+    imageConfig: exposing('80/tcp', '4222/tcp', '5432/tcp', '6379/tcp'),
+    sections: { version: '5' },
+    strict: true,
+  });
+  return plan(withPaths(sample, ...Object.keys(block?.paths ?? {}).map(() => 'tracked')));
 }
 
 const examples = [
@@ -50,18 +69,31 @@ const examples = [
 ];
 
 test.each(examples)('the planner accepts the project $name of $page', ({ page, name, containers }) => {
-  const file = filesOf(page).find((each) => each.name === name)!;
-  const services = Object.entries(file.services).map(([key, service]) => [key, resolved(service)]);
-  const volumes = Object.keys(file.volumes ?? {}).map((key) => [key, { name: `${name}_${key}` }]);
-  const { refusal, rows } = planDerived(
-    {
-      services: Object.fromEntries(services),
-      topLevel: { name, volumes: Object.fromEntries(volumes) },
-      imageConfig: exposing('80/tcp', '4222/tcp', '5432/tcp', '6379/tcp'),
-    },
-    file['x-portolan'],
-  );
+  const { refusal, rows } = planOf(filesOf(page).find((each) => each.name === name)!);
   expect(refusal).toBe('');
   expect(rows).toHaveLength(containers);
   expect(new Set(rows.map(([, host]) => host))).toEqual(new Set(['a', 'b', 'c']));
+});
+
+/** For each example of a page, the services and the hosts on which the text says that they run. */
+const referencePages = [
+  { page: 'docs/reference/deployments.md', placements: [['redis c', 'web a', 'web b']] },
+  {
+    page: 'docs/reference/compose-extensions.md',
+    placements: [
+      ['web a', 'web b'],
+      ['redis c', 'web a'],
+      ['scheduler c', 'web a', 'web b'],
+      ['wiki a'],
+      ['web a'],
+      ['api a'],
+    ],
+  },
+  { page: 'docs/reference/deployment-data.md', placements: [['db c', 'web a']] },
+];
+
+test.each(referencePages)('the planner accepts each example of $page without a warning', ({ page, placements }) => {
+  const plans = filesOf(page).map(planOf);
+  expect(plans.flatMap(({ refusal, warning }) => [refusal, warning]).filter(Boolean)).toEqual([]);
+  expect(plans.map(({ rows }) => rows.map(([service, host]) => `${service} ${host}`).sort())).toEqual(placements);
 });
