@@ -12,7 +12,7 @@ export default defineConfig({
     isolate: false,
     include: ['test/**/*.test.ts'],
     // These tags move a case to a later tier than that of its file (test/helpers/tiers.ts).
-    tags: [{ name: 'ci' }, { name: 'release' }],
+    tags: [{ name: 'ci' }, { name: 'release' }, { name: 'nightly' }],
     runner: 'test/runner/worker.ts',
     setupFiles: ['test/helpers/seed-properties.ts', 'test/helpers/byte-equality.ts'],
     env: {

@@ -68,7 +68,7 @@ jobs:
     name: Tier ci
     uses: ./.github/workflows/tier.yml
     with:
-      tier: ci
+      selection: ci
 
   audit:
     name: Audit runtime dependencies

@@ -1,32 +1,34 @@
-# Runs one tier of the tests, with a machine for each of its parts (test/helpers/tiers.ts).
+# Runs a selection of the tests on several machines. The runner divides it by test/runner/durations.json.
 name: Tier
 
 on:
   workflow_call:
     inputs:
-      tier:
+      selection:
         type: string
         required: true
+      minutes:
+        type: number
+        default: 90
   workflow_dispatch:
     inputs:
-      tier:
+      selection:
         description: The tier to run
         type: choice
-        options: [release, ci]
+        options: [release, ci, nightly]
 
 permissions:
   contents: read
 
 jobs:
-  part:
-    name: ${{ matrix.part }}
+  shard:
+    name: Shard ${{ matrix.shard }}
     runs-on: ubuntu-latest
-    # The longest part, `release:comparisons`, can take 90 minutes on two cores, and longer with empty caches.
-    timeout-minutes: 180
+    timeout-minutes: ${{ inputs.minutes || 90 }}
     strategy:
       fail-fast: false
       matrix:
-        part: [cluster, interop, containers, calls, deploy, comparisons]
+        shard: [1, 2, 3, 4, 5, 6, 7, 8]
     # The tests take their peers from Debian, start Docker daemons and create network namespaces.
     container:
       image: node:24-bookworm
@@ -49,6 +51,6 @@ jobs:
             .cache/peer
             .cache/tools
           # Each job installs only what its suites need, so each has its own cache.
-          key: ${{ inputs.tier }}-${{ matrix.part }}-${{ hashFiles('test/**/*.sh') }}
+          key: ${{ inputs.selection }}-${{ matrix.shard }}-${{ hashFiles('test/**/*.sh') }}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run ${{ inputs.tier }}:${{ matrix.part }}
+      - run: bash .ci/run ${{ inputs.selection }} --shard=${{ matrix.shard }}/${{ strategy.job-total }}

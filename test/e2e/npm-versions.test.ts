@@ -10,7 +10,7 @@ import { commandBlocks } from '../helpers/manual-blocks.mjs';
 
 const run = promisify(execFile);
 const timeout = 400_000;
-const majors = [12, 11, 10] as const;
+const [newestMajor, ...olderMajors] = [12, 11, 10] as const;
 const repository = resolve(import.meta.dirname, '../..');
 const blocks = commandBlocks(readFileSync(join(repository, 'docs/installation.md'), 'utf8'));
 const documented = (text: string): string => blocks.find(({ code }) => code.includes(text))!.code;
@@ -46,13 +46,16 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }), timeout);
 
-describe.each(majors)('npm %i', { timeout }, (major) => {
+describe.each([newestMajor])('npm %i', { timeout }, describeInstallations);
+describe.each(olderMajors)('npm %i', { timeout, tags: 'nightly' }, describeInstallations);
+
+function describeInstallations(major: number): void {
   beforeAll(async () => {
     await withNpm(major, `npm install --no-audit --prefix=../npm-${major} npm@${major}`);
     expect(Number.parseInt(await withNpm(major, 'npm --version'))).toBe(major);
   }, timeout);
 
-  // The versions share the built clone, so only the newest one runs the setup of `npm start` and `npm test`.
+  // The versions share the built clone, so only the first one runs the setup of `npm start` and `npm test`.
   test('the package of a built clone installs, runs and provides the bundle of the image without a registry', async () => {
     const output = await withNpm(
       major,
@@ -80,4 +83,4 @@ describe.each(majors)('npm %i', { timeout }, (major) => {
     const script = documented('--allow-git').replace(/git\+\S+/, `git+file://${directory}/fresh`);
     expect(await withNpm(major, script)).toMatch(/^Portolan v\d/m);
   });
-});
+}

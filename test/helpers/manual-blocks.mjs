@@ -5,7 +5,8 @@
 //   <!-- run beside: … -->     All blocks of the page run against this agent command instead.
 //   <!-- run for: 5 s -->      The block does not end by itself and is stopped after this time.
 //   <!-- run by: FILE -->      The test in FILE runs the block, or its equivalent, in the environment that it needs.
-//                              If only the release tier does so, ", before a release" follows the file.
+//                              If only the release tier does so, ", before a release" follows the file,
+//                              and for the tier nightly ", every night".
 //   <!-- not run: REASON -->
 const blocks =
   /^(?: *<!-- (run|not run)(?:,? (beside|for|by|prints))?(?:: (.*))? -->\n)?( *)```(?:sh|console)\n([^]*?)^ *```$/gm;

@@ -4,13 +4,14 @@
  */
 import { readFileSync } from 'node:fs';
 
-export const tiers = ['fast', 'ci', 'release'] as const;
+export const tiers = ['fast', 'ci', 'release', 'nightly'] as const;
 export type Tier = (typeof tiers)[number];
 
 export const commandOfTier: Readonly<Record<Tier, string>> = {
   fast: 'npm test',
   ci: '.ci/run',
   release: '.ci/run release',
+  nightly: '.ci/run nightly',
 };
 
 /** These tests start the built agent, and need only Node.js. */
@@ -70,15 +71,11 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/compatible-image.',
     'engine/container-dns-callers.',
     'engine/deployment/agent-upgrade.',
+    'engine/deployment/changed-mount-path.',
     'engine/deployment/commands.',
-    'engine/deployment/exact-values.',
     'engine/deployment/installed-command.',
     'engine/deployment/package-image.',
     'engine/deployment/relative-paths.',
-    'engine/deployment/same-callers.',
-    'engine/deployment/same-releases.',
-    'engine/deployment/ssh-settings.',
-    'engine/deployment/verdicts.',
     'engine/diagnosis.',
     'engine/ecs/cluster.',
     'engine/image.',
@@ -91,9 +88,24 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/systemd.',
     'engine/traefik/',
   ],
+  nightly: [
+    // These deploy beside releases before the last one.
+    'engine/deployment/older-releases/',
+    'engine/deployment/verdicts.',
+    // These run long or generated series.
+    'chaos/long-run.',
+    'engine/deployment/exact-values.',
+    'engine/deployment/markers.',
+    'engine/deployment/same-callers.',
+    'engine/deployment/same-releases.',
+    'engine/private-network/random-events.',
+    // These repeat their cases for several versions or settings of another program.
+    'engine/deployment/compose-mounts.',
+    'engine/deployment/ssh-settings.',
+  ],
 };
 
-/** A part is a subject. It divides a tier into runs of under an hour, which can use separate machines. */
+/** A part is a subject. It selects the tests of a tier that a change is likely to affect. */
 const prefixesOfPart = {
   cluster: [''],
   interop: ['browser/', 'golden/', 'interop/', 'tools/'],
@@ -114,8 +126,9 @@ const prefixesOfPart = {
     'unit/deploy',
   ],
   comparisons: [
-    'engine/deployment/earlier-releases.',
     'engine/deployment/exact-values.',
+    'engine/deployment/last-release.',
+    'engine/deployment/older-releases/',
     'engine/deployment/same-',
     'engine/deployment/verdicts.',
   ],

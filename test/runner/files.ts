@@ -6,13 +6,13 @@ export const suiteOf = (file: string): string => file.split('/')[0]!;
 /** These suites need only Node.js, and start no agent. All others are system tests. */
 export const isInProcess = (file: string): boolean => ['unit', 'simulation'].includes(suiteOf(file));
 
-/** Returns the test files whose paths start with one of the prefixes, with the largest first. */
+/** Returns the test files whose paths start with one of the prefixes, with the largest first. All machines get the same order. */
 export function testFiles(...prefixes: readonly string[]): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
     .map((path) => path.replaceAll('\\', '/'))
     .filter((path) => path.endsWith('.test.ts') && prefixes.some((prefix) => path.startsWith(prefix)))
     .map((path) => ({ path, bytes: statSync(`test/${path}`).size }))
-    .toSorted((a, b) => b.bytes - a.bytes)
+    .toSorted((a, b) => b.bytes - a.bytes || (a.path < b.path ? -1 : 1))
     .map(({ path }) => path);
 }
 

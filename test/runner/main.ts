@@ -1,23 +1,27 @@
 /**
- * Runs tests: `node test/run.mjs [SELECTION...]`. A selection is a tier (`fast`, which is the default, `ci` or `release`),
- * a part of a tier such as `release:calls`, `ci:early`, `ci:late`, `check`, `system`, `soak`, `manual`, or the start of a path below `test/`.
- * `--suites SELECTION...` only prints the selected suites, and `--missing` the selections that a release still requires.
- * The working directory is the root of the repository.
+ * Runs tests: `node test/run.mjs [SELECTION...] [--shard=N/M]`. A selection is a tier (`fast`, which is the default, `ci`,
+ * `release` or `nightly`), a part of a tier such as `release:calls`, `ci:early`, `ci:late`, `check`, `system`, `soak`,
+ * `manual`, or the start of a path below `test/`. `--shard` runs the Nth of M shares of about equal duration, and
+ * `--suites` only prints the selected suites. The working directory is the root of the repository.
  */
 import { spawn } from 'node:child_process';
 import { delimiter, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { isStandardRun, missingRuns, recordFile, recordPassedRuns } from './passed-runs.ts';
+import { parseArgs } from 'node:util';
 import { Report } from './report.ts';
 import type { TestEvent } from './reporter.ts';
 import { runAll } from './scheduler.ts';
 import { stepsFor } from './selections.ts';
+import { shardOf } from './shards.ts';
 import type { Step } from './steps.ts';
 
-function selectedSteps(selections: readonly string[]): Step[] {
+function parseCommand(): { readonly steps: readonly Step[]; readonly listsSuites: boolean } {
   try {
-    return stepsFor(selections);
+    const options = { shard: { type: 'string', default: '1/1' }, suites: { type: 'boolean', default: false } } as const;
+    const { values, positionals } = parseArgs({ options, allowPositionals: true });
+    const steps = stepsFor(positionals.length > 0 ? positionals : ['fast']);
+    return { steps: shardOf(steps, values.shard), listsSuites: values.suites };
   } catch (error) {
     console.error((error as Error).message);
     process.exit(2);
@@ -41,17 +45,11 @@ async function run(step: Step, report: Report): Promise<void> {
   report.finished(step, exitCode === 0, Buffer.concat(chunks).toString());
 }
 
-async function runSelections(selections: readonly string[]): Promise<void> {
-  const steps = selectedSteps(selections);
-  const record = isStandardRun(process.env) ? recordFile() : undefined;
+const { steps, listsSuites } = parseCommand();
+if (listsSuites) {
+  console.log([...new Set(steps.map(({ suite }) => suite))].join(' '));
+} else {
   const report = new Report();
   await runAll(steps, (step) => run(step, report));
   if (!report.close()) process.exitCode = 1;
-  // The files may have changed during the run.
-  else if (record !== undefined && record === recordFile()) recordPassedRuns(record, selections);
 }
-
-const [first = 'fast', ...others] = process.argv.slice(2);
-if (first === '--missing') console.log(missingRuns(recordFile()).join(' '));
-else if (first === '--suites') console.log([...new Set(selectedSteps(others).map(({ suite }) => suite))].join(' '));
-else await runSelections([first, ...others]);

@@ -13,13 +13,13 @@ const furtherSteps: Partial<Record<`${Tier}:${Part}`, () => Step[]>> = {
   'ci:interop': () => [manualStep('pages')],
   'release:interop': () => [manualStep('packages')],
   'ci:cluster': () => systemSteps(smokeFiles, { repetition: "on the image's Node.js" }),
-  'release:cluster': () => {
+  'nightly:cluster': () => {
     const options = { node: installedNode(oldestMajor), repetition: `on Node.js ${oldestMajor}` };
     return (['fast', 'ci'] as const).flatMap((tier) =>
       testSteps(filesOf(tier).filter(isInProcess), { ...options, tiers: [tier] }),
     );
   },
-  'release:containers': () =>
+  'nightly:containers': () =>
     systemSteps(testFiles('engine/image', 'engine/compose'), {
       env: { PORTOLAN_TEST_IMAGE_STORE: 'containerd' },
       repetition: 'with the containerd image store',
@@ -42,17 +42,21 @@ function fastSteps(tiers: readonly Tier[]): Step[] {
   ];
 }
 
+/** The nightly run. It has the full sizes and new seeds of all tiers, and the remaining tests of the tier `nightly`. */
 function soakSteps(): Step[] {
   const env = { PORTOLAN_SOAK: 'true' };
   const fuzzEnv = { ...env, PORTOLAN_FUZZ: process.env['PORTOLAN_FUZZ'] ?? '1000000' };
   const fuzzFiles = testFiles(...fuzzers);
-  const otherFiles = soakFiles().filter((file) => !fuzzFiles.includes(file) && suiteOf(file) !== 'unit');
+  const randomFiles = soakFiles();
+  const otherFiles = randomFiles.filter((file) => !fuzzFiles.includes(file) && suiteOf(file) !== 'unit');
+  const fixedFiles = filesOf('nightly').filter((file) => !randomFiles.includes(file));
   // No system files share a process, because all of them take long at their full size.
   return [
     ...fuzzFiles.flatMap((file) => systemSteps([file], { env: fuzzEnv })),
     // All unit tests run, because each property test gets a new seed.
     ...testSteps(testFiles('unit/'), { env }),
     ...otherFiles.flatMap((file) => systemSteps([file], { env })),
+    ...tierSteps('nightly', parts, fixedFiles),
   ];
 }
 
@@ -76,7 +80,7 @@ const namedSelections = new Map<string, () => Step[]>([
   ['soak', soakSteps],
   ['manual', manualSteps],
 ]);
-for (const tier of ['ci', 'release'] as const) {
+for (const tier of ['ci', 'release', 'nightly'] as const) {
   namedSelections.set(tier, () => tierSteps(tier, parts));
   for (const part of parts) namedSelections.set(`${tier}:${part}`, () => tierSteps(tier, [part]));
 }

@@ -1,5 +1,7 @@
 // Damages the files of simulated servers in every way, and follows their advice. PORTOLAN_SEEDS=500 runs that many
-// seeds, PORTOLAN_FIRST_SEED=n selects the first, and PORTOLAN_SEED=n replays one.
+// seeds, PORTOLAN_FIRST_SEED=n selects the first, and PORTOLAN_SEED=n replays one. Removed files are also put back, and archives
+// are unpacked at later times. The oracle reads the damaged files itself: an unreported loss fails the test if the
+// remaining files show the write.
 import { expect, test } from 'vitest';
 import { isOneSeed, seedsOf } from '../helpers/settings.ts';
 import { DamageSimulation } from './support/damage/damage-simulation.ts';

@@ -17,7 +17,7 @@ const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipRe
 describe.skipIf(skipReason !== undefined)('an upgrade', { timeout }, () => {
   describe.each([previousVersion])('from %s', describeUpgrade);
   // Calls by name were introduced in 0.2.0.
-  describe.each(versionsSince('0.2.0').slice(0, -1))('from %s', { tags: 'release' }, describeUpgrade);
+  describe.each(versionsSince('0.2.0').slice(0, -1))('from %s', { tags: 'nightly' }, describeUpgrade);
 });
 
 function describeUpgrade(version: ReleasedVersion): void {

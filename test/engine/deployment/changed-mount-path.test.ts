@@ -42,7 +42,7 @@ async function addRow(host: Machine, project: string, row: string): Promise<read
   return (await host.docker('exec', await containerOf(host, project), ...psql)).split('\n');
 }
 
-describe.skipIf(skipReason !== undefined)('a changed mount path of PostgreSQL', { timeout, tags: 'release' }, () => {
+describe.skipIf(skipReason !== undefined)('a changed mount path of PostgreSQL', { timeout }, () => {
   let cluster: TwoHosts;
   let release: Release;
   let plainHost: Machine;

@@ -120,7 +120,7 @@ function observe({ Id, Mounts }: InspectedContainer): Observed {
 
 const skipReason = engineSkipReason({ kind: 'docker-28' });
 
-describe.skipIf(skipReason !== undefined)('the model of Compose', { timeout, tags: 'release' }, () => {
+describe.skipIf(skipReason !== undefined)('the model of Compose', { timeout }, () => {
   let engine: TestEngine;
   const run = promisify(execFile);
 

@@ -18,7 +18,7 @@ const seedsWithCommands = [42, 23, 118, 47];
 const furtherSeeds = seedsOf({ quick: 0, soak: 20 });
 const seeds = isOneSeed ? furtherSeeds : [...new Set([...seedsWithCommands, ...furtherSeeds])];
 
-describe.skipIf(skipReason !== undefined)('a deployment to real hosts', { timeout, tags: 'release' }, () => {
+describe.skipIf(skipReason !== undefined)('a deployment to real hosts', { timeout }, () => {
   let cluster: TwoHosts;
   let release: Release;
 

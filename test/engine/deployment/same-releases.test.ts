@@ -2,19 +2,19 @@
 // After each, it compares the code and the settings that run, the data, the hooks, and which services have restarted.
 // The seed chooses the order, the hosts and some of the changed services. plain-side.ts has the permitted differences.
 import { afterAll, beforeAll, describe, onTestFinished, test } from 'vitest';
-import { runSeed, seedsOf } from '../../helpers/settings.ts';
+import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { releaseUnderTest } from '../calls-by-name/releases.ts';
 import { Registry } from './registry.ts';
-import { allChanges, type Change, commonChanges, firstDeployment, pullPolicies } from './same-releases/changes.ts';
+import { allChanges, firstDeployment, pullPolicies } from './same-releases/changes.ts';
 import { Comparison, type Fixture } from './same-releases/comparison.ts';
 import { HookLog } from './same-releases/hook-log.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
 
-/** The limit for the setup and for the short series, in ms. It only detects a hang. */
+/** The limit for the setup, in ms. It only detects a hang. */
 const timeout = 1_800_000;
-/** The limit for the long series, in ms. It allows the same time for each change. */
-const longTimeout = (timeout / commonChanges.length) * allChanges.length;
+/** The limit for a series, in ms. It allows ten minutes for each change. */
+const seriesTimeout = 600_000 * allChanges.length;
 
 let cluster: TwoHosts;
 let fixture: Fixture;
@@ -35,31 +35,23 @@ function shuffled<T>(items: readonly T[], random: SeededRandom): T[] {
   return items.flatMap(() => remaining.splice(random.integer(remaining.length), 1));
 }
 
-async function expectSameReleases(
-  name: string,
-  seed: number,
-  changes: readonly Change[],
-  ...last: readonly Change[]
-): Promise<void> {
-  const [project, random] = [`${name}${seed}`, new SeededRandom(seed)];
+async function expectSameReleases(seed: number): Promise<void> {
+  const [project, random] = [`series${seed}`, new SeededRandom(seed)];
   onTestFinished(async () => {
     const hosts = [...cluster.hosts, fixture.plainHost];
     await Promise.all(hosts.map((host) => host.docker('compose', '-p', project, 'down')));
   }, timeout);
   const series = new Comparison(fixture, project, shuffled(cluster.hosts, random));
-  for (const change of [firstDeployment, ...shuffled(changes, random), ...last]) await change(series, random);
+  for (const change of [firstDeployment, ...shuffled(allChanges, random), pullPolicies]) await change(series, random);
 }
 
 describe.skipIf(skipReason !== undefined)('a deployed application', { timeout }, () => {
   beforeAll(setUp, timeout);
   afterAll(() => cluster?.close(), timeout);
 
-  test(`runs the same as on one host after common changes (seed ${runSeed})`, () =>
-    expectSameReleases('short', runSeed, commonChanges));
-
   test.each(seedsOf({ quick: 1, soak: 5 }))(
     'runs the same as on one host after every kind of change (seed %i)',
-    { timeout: longTimeout },
-    (seed) => expectSameReleases('long', seed, allChanges, pullPolicies),
+    { timeout: seriesTimeout },
+    (seed) => expectSameReleases(seed),
   );
 });

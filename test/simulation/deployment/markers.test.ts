@@ -2,6 +2,8 @@
 // successful deployment, every marker and edit must be visible in its container, unless the output has named its path.
 // The commands that refusals print are pasted, and may neither stop another project's container nor displace a marker.
 // A confirmation may allow only what its refusal has named, and each accepted file must be accepted again.
+// A marker that Compose would keep at an image's VOLUME path must be visible in any case. No seed is skipped: excuses.ts in
+// helpers/markers lists all exceptions for hidden markers, and replay.ts and places.ts those for commands and repeated plans.
 import { describe, expect, test } from 'vitest';
 import { loadPrograms, type Programs, type Version } from '../../helpers/deployment-model/programs.ts';
 import { excuses } from '../../helpers/markers/excuses.ts';
@@ -21,8 +23,8 @@ import { SimulatedEnvironment } from './marker-environment.ts';
 const timeout = sizeOf({ quick: 600_000, soak: 3_600_000 });
 /** The shares of successful deployments vary too much among fewer seeds. */
 const seedsForSharesMin = 50;
-/** The tier ci tries the seeds up to the first number, and the release tier the others up to the second. */
-const [lastCiSeed, lastReleaseSeed] = [150, 1150];
+/** The tier ci tries the seeds up to the first number, and the tier nightly the others up to the second. */
+const [lastCiSeed, lastNightlySeed] = [150, 1150];
 /** A release must show its known faults within this number of histories. */
 const historiesForFaultsMax = 100;
 
@@ -71,9 +73,9 @@ describe('the planner', { timeout, tags: 'ci' }, () => {
     expect(sum(({ counts }) => counts.pastedBesideOtherProject) / deployments).toBeGreaterThan(0.05);
   });
 
-  test('does the same in further histories', { tags: 'release' }, async () => {
+  test('does the same in further histories', { tags: 'nightly' }, async () => {
     const programs = await loadPrograms('checkout');
-    for (let seed = lastCiSeed + 1; seed <= lastReleaseSeed; seed++) await expectNoViolation(seed, programs);
+    for (let seed = lastCiSeed + 1; seed <= lastNightlySeed; seed++) await expectNoViolation(seed, programs);
   });
 
   test('does the same in the rare histories, which need every excuse', async () => {

@@ -1,5 +1,7 @@
 // Compares what the planners of the releases and of this checkout do with generated applications, histories and changes.
 // Each difference needs a row in release-plans/intended-differences.ts. PORTOLAN_SEED repeats one case.
+// Each generated service has a nature, such as unknown database or recycling worker. A container that exits is judged by
+// each release's own agent and waiting script, on a virtual clock. Such a container has no health check.
 import { describe, expect, test } from 'vitest';
 import { type ComposeFile, mapValues } from '../../helpers/deployment-model/compose-file.ts';
 import { loadPrograms, modeledReleases } from '../../helpers/deployment-model/programs.ts';
@@ -72,13 +74,17 @@ describe("a sample of this checkout's plans", { tags: 'ci', timeout }, () => {
 });
 
 describe("this checkout's plans", { tags: 'release', timeout }, () => {
-  describe.each(modeledReleases)('beside those of %s', (version) => describeComparison(version, seeds));
+  describe.each(modeledReleases.slice(-1))('beside those of %s', (version) => describeComparison(version, seeds));
+
+  describe.each(modeledReleases.slice(0, -1))('beside those of %s', { tags: 'nightly' }, (version) =>
+    describeComparison(version, seeds),
+  );
 
   test('accept a file again that they have accepted', async () => {
     expectNone(await findRefusedRepetitions(seeds));
   });
 
-  test.skipIf(isOneSeed)('use every row of the table', async () => {
+  test.skipIf(isOneSeed)('use every row of the table', { tags: 'nightly' }, async () => {
     const unused = new Set(rows);
     for (const version of modeledReleases) {
       for (const row of (await compareOnce(version, seeds)).usedRows) unused.delete(row);
@@ -88,11 +94,11 @@ describe("this checkout's plans", { tags: 'release', timeout }, () => {
 });
 
 describe.skipIf(isOneSeed)('the generated cases', { tags: 'ci', timeout }, () => {
-  test('reveal the known faults of 0.6.0, and no row accepts them', { tags: 'release' }, async () => {
+  test('reveal the known faults of 0.6.0, and no row accepts them', { tags: 'nightly' }, async () => {
     expect(await findUndetected(faultsOf060, '0.5.0', '0.6.0', seeds)).toEqual([]);
   });
 
-  test('reveal the known faults of 0.7.0, and no row accepts them', { tags: 'release' }, async () => {
+  test('reveal the known faults of 0.7.0, and no row accepts them', { tags: 'nightly' }, async () => {
     expect(await findUndetected(faultsOf070, '0.6.0', '0.7.0', seeds)).toEqual([]);
   });
 

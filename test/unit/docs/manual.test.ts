@@ -9,10 +9,15 @@ import { completionNodes, findCommand } from '../../../src/cli/command-table.ts'
 import { ownArguments } from '../../../src/cli/workstation/script-command.ts';
 import { agentFlags, loadConfig } from '../../../src/base/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
-import { tiersIn } from '../../helpers/tiers.ts';
+import { type Tier, tiersIn } from '../../helpers/tiers.ts';
 import { keyNames } from './tables.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
+const tierOfSuffix: Readonly<Record<string, Tier>> = {
+  '': 'ci',
+  ', before a release': 'release',
+  ', every night': 'nightly',
+};
 const pages = [
   'README.md',
   'deploy/README.md',
@@ -84,8 +89,8 @@ test.each(pages)(
     expect(commandBlocks(text)).toHaveLength(all);
     const isSettled = ({ mark, detail }: ReturnType<typeof commandBlocks>[number]): boolean => {
       if (mark === 'run by') {
-        const [, file = '', suffix] = /^test\/(\S+?)(, before a release)?$/.exec(detail) ?? [];
-        return tiersIn(file).includes(suffix === undefined ? 'ci' : 'release');
+        const [, file = '', suffix] = /^test\/(\S+?)(, before a release|, every night)?$/.exec(detail) ?? [];
+        return tiersIn(file).includes(tierOfSuffix[suffix ?? '']!);
       }
       return ['run prints', 'run beside', 'run for', 'not run'].includes(mark) && detail !== '';
     };

@@ -147,10 +147,10 @@ export const pullPolicies: Change = async (series, random) => {
   await series.deploy('--build and --pull=never', { options: ['--build', '--pull=never'] });
 };
 
-export const commonChanges: readonly Change[] = [newCode, newSettings, brokenFile];
-
 export const allChanges: readonly Change[] = [
-  ...commonChanges,
+  newCode,
+  newSettings,
+  brokenFile,
   otherCheckout,
   earlierTags,
   missingLogin,

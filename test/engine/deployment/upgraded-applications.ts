@@ -1,10 +1,10 @@
 // Lets an earlier release deploy the applications in fixtures/applications, and upgrades its agents. The old script and
-// the new one must then accept each file, and replace nothing. In the release tier, each command also releases a change.
+// the new one must then accept each file, and replace nothing. Each command can also release a change.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ConcurrencyLimiter } from '../../../src/base/lib/index.ts';
-import { previousVersion, type ReleasedVersion, versionsSince } from '../../helpers/releases.ts';
+import type { ReleasedVersion } from '../../helpers/releases.ts';
 import { earlierRelease, type Release, releaseUnderTest } from '../calls-by-name/releases.ts';
 import { ChangingApplication } from './changing-application.ts';
 import { skipReason, TwoHosts } from './two-hosts.ts';
@@ -12,11 +12,9 @@ import { skipReason, TwoHosts } from './two-hosts.ts';
 const timeout = 1_200_000;
 /** A first deployment mostly waits for its containers, so several run at once. */
 const concurrencyMax = 3;
-vi.setConfig({ maxConcurrency: concurrencyMax });
 
 const folder = join(import.meta.dirname, '../../fixtures/applications');
 const applications = readdirSync(folder);
-const inCi = ['derived-call', 'derived-own-files', 'folded-command', 'inline-files'];
 
 /** The applications that a release cannot deploy. */
 const refusedBy: Partial<Record<ReleasedVersion, RegExp>> = {
@@ -72,11 +70,7 @@ function describeChanges(upgraded: () => Upgraded): void {
   });
 }
 
-function describeUpgrade(
-  version: ReleasedVersion,
-  selected: readonly string[],
-  { releasesChanges = false } = {},
-): void {
+function describeCases(version: ReleasedVersion, selected: readonly string[], releasesChanges: boolean): void {
   const names = selected.filter((name) => refusedBy[version]?.test(name) !== true);
   const deployed = new Map<string, string[]>();
   const sample = names.includes('derived-own-files') ? 'derived-own-files' : 'inline-files';
@@ -126,10 +120,10 @@ function describeUpgrade(
     describe('with a change', () => describeChanges(() => ({ cluster, earlier, next, application })));
 }
 
-describe.skipIf(skipReason !== undefined)('after an upgrade', { timeout }, () => {
-  describe(`of some applications from ${previousVersion}`, () => describeUpgrade(previousVersion, inCi));
-  // The command `deploy` was introduced in 0.4.0.
-  describe.each(versionsSince('0.4.0'))('of all applications from %s', { tags: 'release' }, (version) =>
-    describeUpgrade(version, applications, { releasesChanges: true }),
+/** Without a selection, the tests deploy all applications, and each command releases a change. */
+export function describeUpgrade(version: ReleasedVersion, selection?: readonly string[]): void {
+  vi.setConfig({ maxConcurrency: concurrencyMax });
+  describe.skipIf(skipReason !== undefined)(`after an upgrade from ${version}`, { timeout }, () =>
+    describeCases(version, selection ?? applications, selection === undefined),
   );
-});
+}

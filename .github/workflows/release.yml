@@ -1,0 +1,97 @@
+# Runs the tiers for a release tag, and then publishes the images and attaches the package to a GitHub release. A failed
+# job can be repeated. Set the repository variable IMAGE to the image's full name without a tag, as in
+# REGISTRY/OWNER/portolan. For a registry other than GitHub's, also set the secrets REGISTRY_USER and REGISTRY_PASSWORD.
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+*']
+
+permissions:
+  contents: read
+
+env:
+  IMAGE: ${{ vars.IMAGE }}
+
+jobs:
+  # This job comes first, so that a wrong tag or setting does not fail the run after all tests.
+  package:
+    name: Build the package
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+      - name: Check the name of the images
+        run: |
+          [[ $IMAGE == */* ]] || { echo '::error::Set the repository variable IMAGE to REGISTRY/OWNER/portolan'; exit 1; }
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+          cache: npm
+      - run: node .ci/release.mjs "${GITHUB_REF_NAME#v}"
+      - uses: actions/upload-artifact@v5
+        with:
+          name: package
+          path: release/
+          overwrite: true
+
+  ci:
+    name: CI
+    needs: package
+    uses: ./.github/workflows/ci.yml
+
+  release:
+    name: Tier release
+    needs: package
+    uses: ./.github/workflows/tier.yml
+    with:
+      selection: release
+
+  publish:
+    name: Publish the images and the package
+    needs: [ci, release]
+    permissions:
+      contents: write
+      packages: write
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+          cache: npm
+      # The bundle is the same for all platforms, and would otherwise be built under emulation.
+      - run: npm run build
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
+      - name: Log in
+        env:
+          REGISTRY_USER: ${{ secrets.REGISTRY_USER || github.actor }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || github.token }}
+        run: printenv REGISTRY_PASSWORD | docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin
+      - name: Build and push
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          publish() {
+            tags=(--tag "$2:$version")
+            # A pre-release does not move the tag `latest`.
+            [[ $version == *-* ]] || tags+=(--tag "$2:latest")
+            docker buildx build --push --platform linux/amd64,linux/arm64 --target "$1" "${tags[@]}" .
+          }
+          publish agent "$IMAGE"
+          publish registrator "$IMAGE-registrator"
+          publish compat "$IMAGE-compat"
+      - uses: actions/download-artifact@v6
+        with:
+          name: package
+          path: release/
+      - name: Attach the package to the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          tag=$GITHUB_REF_NAME
+          options=(--verify-tag --notes "Read docs/operations/upgrade-notes.md before you upgrade.")
+          [[ $tag != *-* ]] || options+=(--prerelease)
+          gh release view "$tag" >/dev/null 2>&1 || gh release create "$tag" "${options[@]}"
+          gh release upload "$tag" release/* --clobber
