@@ -6,7 +6,7 @@ export interface Finding {
   /**
    * - A `refusal` stops the command before any change.
    * - A `warning` is printed with the plan.
-   * - A `reservation` is added to the last line, which then does not claim that everything is up to date.
+   * - A `reservation` is added to the final summary, which then does not claim that everything is up to date.
    */
   readonly kind: 'refusal' | 'warning' | 'reservation';
   /** It names the cause and the remedy. */

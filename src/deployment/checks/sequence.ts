@@ -132,7 +132,7 @@ export function* checkTaskLayout(layout: Layout): Findings {
   const choices = choicesOf(situation, placements);
   yield* checkChoices(situation, choices);
   for (const placement of placements) yield* warnOfTaskMounts(placement);
-  // A task has no last line for reservations.
+  // A task has no final summary for reservations.
   yield* describeSkippedBuilds(choices).map(warning);
   yield* warnOfUndeliveredContent(placements);
 }

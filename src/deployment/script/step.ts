@@ -161,7 +161,7 @@ export type Step =
   | readonly ['fail_early', restartsMax: number]
   /** Applies to the waits of the current row. */
   | readonly ['tolerate', Tolerance]
-  /** Adds a sentence to the last line, which then does not claim that everything is up to date. */
+  /** Adds a sentence to the final summary, which then does not claim that everything is up to date. */
   | readonly ['qualify_result', host: '-', text: string]
   | readonly ['await', condition: Condition, stableSeconds: number]
   /** With a minimum of 1, the containers are drained only if another instance is healthy. */

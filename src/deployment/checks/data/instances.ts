@@ -118,7 +118,7 @@ const lacksSource: Arrival = ({ containers }, source) =>
 interface SplitVolume {
   readonly mount: Mount;
   readonly text: string;
-  /** The fault without its remedy, for the last line. */
+  /** The fault without its remedy, for the final summary. */
   readonly summary: string;
 }
 
