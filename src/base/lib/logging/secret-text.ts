@@ -17,8 +17,11 @@ const assignment = {
   value: /\\?"(?!: |\r?\n)[^"]*"?|(?!…["`])[^\s&;,"]+/y,
   isHarmless: isAssignedStatus,
 };
-/** Matches a JSON field such as `"SecretID":"x"`, also if its quotes are escaped, or if the first is already hidden. */
-const jsonField = { name: /(?:"|<hidden>)([\w-]+)\\*"\s*:\s*\\*"/g, value: /[^"]+/y, isHarmless: isStatus };
+/**
+ * Matches a JSON field such as `"SecretID":"x"`, also if its quotes are escaped. The first quote may be hidden already, or
+ * precede the text, as in a string that holds a document without its beginning.
+ */
+const jsonField = { name: /(?<=^|"|<hidden>)([\w-]+)\\*"\s*:\s*\\*"/g, value: /[^"]+/y, isHarmless: isStatus };
 /** Matches the same names in a field of valid JSON. */
 const jsonFieldName = /(?:^|")([\w-]+)\\*$/;
 

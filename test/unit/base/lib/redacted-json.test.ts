@@ -38,6 +38,9 @@ test.each([
   [`body: ${json({ m: json({ token: 'a' }) })}`, `body: ${json({ m: json({ token: '<hidden>' }) })}`],
   [`body: ${json(['"Authorization: a"'])}`, `body: ${json(['"Authorization: <hidden>"'])}`],
   ['{"a":"token=","b":1}\n{"token":"a\\"b"}\n', '{"a":"token=","b":1}\n{"token":"<hidden>"}\n'],
+  [json(['apiKey":"a"}']), json(['apiKey":"<hidden>"}'])],
+  [json({ m: json(['password": "a"}']) }), json({ m: json(['password": "<hidden>"}']) })],
+  ['{"n":"token=","m":"apiKey":"a"}', '{"n":"token=<hidden>m":"apiKey":"<hidden>"}'],
   [json([json(['password=a&b'])]).replace('&', '\\u0026'), json([json(['password=<hidden>'])])],
 ])('%s becomes %s', (text, expected) => {
   expect(redactPublishedText(text)).toBe(expected);
