@@ -222,10 +222,12 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
     Accept: 'text/plain, text/*, */*',
     'Accept-Encoding': 'gzip',
   };
+  // With `Expect`, Node.js sends the headers before the body, and encodes them as UTF-8 itself.
+  const isEncodedByNode = Object.keys(options.header).some((name) => name.toLowerCase() === 'expect');
   for (const [name, values] of Object.entries(options.header)) {
     const lower = name.toLowerCase();
     if (!sameHost && ['authorization', 'cookie', 'www-authenticate', 'host'].includes(lower)) continue;
-    const value = lower === 'host' ? values[0] || url.host : values.map(asUtf8Bytes);
+    const value = lower === 'host' ? values[0] || url.host : isEncodedByNode ? [...values] : values.map(asUtf8Bytes);
     const known = defaultHeaderNames.get(lower);
     if (known !== undefined) delete headers[known];
     headers[name] = value;

@@ -85,6 +85,12 @@ test.each(['utf8', 'latin1'] as const)('a redirect may have a path in %s', async
   expect((await check(`http://127.0.0.1:${port}/`)).output).toContain('GET /caf%C3%A9 ');
 });
 
+test('a header value is sent in UTF-8 beside an Expect header', async () => {
+  const port = await serve((request) => ok + request);
+  const header = { Expect: ['100-continue'], 'X-Site': ['café'] };
+  expect((await check(`http://127.0.0.1:${port}/`, { header })).output).toContain('X-Site: café\r\n');
+});
+
 test('a password is sent without a user name', async () => {
   const port = await serve((request) => ok + request);
   expect((await check(`http://:123@127.0.0.1:${port}/`)).output).toContain(`Authorization: Basic ${btoa(':123')}`);
