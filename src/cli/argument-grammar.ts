@@ -3,7 +3,7 @@ import type { FlagKind, FlagTable, FlagValues } from '../base/config/index.ts';
 
 export interface FlagGrammar {
   readonly kind: FlagKind;
-  /** Throws for a value that the command would reject. After a stray word, such a flag is ignored with a warning. */
+  /** Throws or rejects for a value that the command would refuse. After a stray word, such a flag is ignored with a warning. */
   readonly validate?: (text: string) => unknown;
 }
 export type FlagGrammars = Readonly<Record<string, FlagGrammar>>;

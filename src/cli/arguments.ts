@@ -10,7 +10,7 @@ export async function parseArguments(definition: CommandGrammar, argv: readonly 
   if (args.length > 0 && (hasOptionalOperand || operands === undefined)) {
     // Few command lines need this module, and the entry point must stay small.
     const { parseAllWords, refusesOperands } = await import('./stray-words.ts');
-    if (!refusesOperands(definition)) return parseAllWords(definition, argv, argv.length - args.length);
+    if (!refusesOperands(definition)) return await parseAllWords(definition, argv, argv.length - args.length);
   }
   if (!allowsTrailingFlags || args.length < 2) return { values, args, warnings: [] };
   const trailing = parseFlags(table, args.slice(1));

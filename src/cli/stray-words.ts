@@ -31,11 +31,11 @@ const booleanWord = /^(?:true|True|TRUE|false|False|FALSE)$/;
 export const refusesOperands = ({ name }: CommandGrammar): boolean => refusingCommands.has(name);
 
 /** @param firstStrayIndex The index at which Go's parser stops. A mistake from there on causes only a warning. */
-export function parseAllWords(
+export async function parseAllWords(
   { name: command, flags, hasOptionalOperand }: CommandGrammar,
   argv: readonly string[],
   firstStrayIndex: number,
-): ParsedArguments {
+): Promise<ParsedArguments> {
   const accepted: string[] = [];
   const ignored: string[] = [];
   const operands: string[] = [];
@@ -65,7 +65,7 @@ export function parseAllWords(
       const takesNext =
         !word.includes('=') && next !== undefined && (flags[name]!.kind !== 'bool' || booleanWord.test(next));
       const flag = takesNext ? `${word}=${next}` : word;
-      if (index < firstStrayIndex || isValid(flags, flag)) accepted.push(flag);
+      if (index < firstStrayIndex || (await isValid(flags, flag))) accepted.push(flag);
       else ignore(index, `-${name} has no valid value.`);
       if (takesNext) index++;
     }
@@ -75,9 +75,9 @@ export function parseAllWords(
 }
 
 /** @param word A known flag, with its value after `=` if it has one. */
-function isValid(flags: FlagGrammars, word: string): boolean {
+async function isValid(flags: FlagGrammars, word: string): Promise<boolean> {
   try {
-    for (const { name, text } of parseFlags(tableOf(flags), [word]).given) flags[name]!.validate?.(text);
+    for (const { name, text } of parseFlags(tableOf(flags), [word]).given) await flags[name]!.validate?.(text);
     return true;
   } catch {
     return false;

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { waitUntil } from '../helpers/wait.ts';
+import { shell } from './commands/command-process.ts';
 
 let server: TestAgent;
 let client: TestAgent;
@@ -19,6 +20,12 @@ test('a service that is registered on a client resolves on the server', async ()
     async () => (await server.dns('web.service.consul', 'A')).answers?.[0],
   );
   expect(record).toMatchObject({ data: '127.0.0.7' });
+});
+
+// A lazily loaded part of the bundle has its own error classes, so only the built program shows this fault.
+test('members reports an invalid filter without a stack trace', async () => {
+  const { code, stderr } = await shell(server, '$PORTOLAN members -filter=Name').result();
+  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringMatching(/^Error in -filter: .*\n$/) });
 });
 
 test('an acknowledged write survives kill -9 of the server', async () => {

@@ -49,6 +49,7 @@ const contentFlags = {
     kind: 'list',
     value: 'name=VALUE',
     help: 'Variable for the templated policy. The value can contain ${VARIABLE}.',
+    validate: (text) => parseBindVars([text]),
   },
   selector: {
     kind: 'string',

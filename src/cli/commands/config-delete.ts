@@ -18,7 +18,12 @@ export const configDelete = command({
     name: { kind: 'string', value: 'NAME', help: 'Name of the entry.' },
     filename: { kind: 'string', value: 'FILE', help: 'HCL or JSON file of the entry, or - for standard input.' },
     cas: { kind: 'bool', help: "Check-and-set: delete only if the entry's index equals -modify-index." },
-    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Expected modify index for -cas.' },
+    'modify-index': {
+      kind: 'string',
+      value: 'NUMBER',
+      help: 'Expected modify index for -cas.',
+      validate: (text) => uint64Flag('modify-index', text),
+    },
   },
   async run({ io, values, out, client }) {
     const index = uint64Flag('modify-index', values['modify-index']);

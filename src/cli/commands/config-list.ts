@@ -17,6 +17,7 @@ export const configList = command({
       kind: 'string',
       value: 'EXPRESSION',
       help: `List only entries that match. The fields are ${Object.keys(configEntryFilterFields).join(', ')}.`,
+      validate: (text) => matching([], text, configEntryFilterFields),
     },
   },
   async run({ io, values, out, client }) {

@@ -27,13 +27,19 @@ export const members = command({
   flags: {
     ...clientFlags,
     ...formatFlag,
-    filter: { kind: 'string', value: 'EXPRESSION', help: 'List only members that match, as in Tags.role == consul.' },
+    filter: {
+      kind: 'string',
+      value: 'EXPRESSION',
+      help: 'List only members that match, as in Tags.role == consul.',
+      validate: (text) => filtered([], text),
+    },
     detailed: { kind: 'bool', help: 'Show all tags of each member.' },
     wan: { kind: 'bool', help: 'List the servers of all datacenters (WAN gossip).' },
     status: {
       kind: 'string',
       value: 'REGEXP',
       help: 'List only members whose status matches this regular expression. Default: ".*".',
+      validate: statusFilter,
     },
     segment: { kind: 'string', value: 'NAME', help: 'List only members in this network segment. Default: all.' },
   },
@@ -101,7 +107,12 @@ export const members = command({
 
 async function filtered(all: readonly Member[], expression: string): Promise<readonly Member[]> {
   const { matchingMembers } = await import('../shared/data/record-filter.ts');
-  return matchingMembers(all, expression);
+  try {
+    return matchingMembers(all, expression);
+  } catch (error) {
+    // In the bundle, that module has its own copy of CliError, which the caller would not recognize.
+    throw new CliError(messageOf(error), { cause: error });
+  }
 }
 
 async function statusFilter(pattern: string): Promise<(status: string) => boolean> {

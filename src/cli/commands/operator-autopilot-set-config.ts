@@ -13,6 +13,7 @@ export const operatorAutopilotSetConfig = command({
       kind: 'string',
       value: 'true|false',
       help: 'Remove dead servers automatically when new servers join.',
+      validate: parseCleanup,
     },
     'last-contact-threshold': {
       kind: 'duration',
@@ -36,10 +37,7 @@ export const operatorAutopilotSetConfig = command({
     },
   },
   async run({ values, out, client }) {
-    const cleanup = values['cleanup-dead-servers'];
-    if (cleanup !== undefined && !/^(true|false)$/.test(cleanup)) {
-      throw new CliError(`-cleanup-dead-servers must be true or false, not "${cleanup}"`);
-    }
+    const cleanup = parseCleanup(values['cleanup-dead-servers']);
     const agent = client();
     const old = await attempt(
       'Error querying Autopilot configuration',
@@ -49,7 +47,7 @@ export const operatorAutopilotSetConfig = command({
     const stabilization = values['server-stabilization-time'];
     const settings: AutopilotSettings = {
       ...old,
-      ...(cleanup !== undefined && { CleanupDeadServers: cleanup === 'true' }),
+      ...(cleanup !== undefined && { CleanupDeadServers: cleanup }),
       ...(contact !== undefined && { LastContactThreshold: formatGoDurationMs(contact) }),
       ...(values['max-trailing-logs'] !== undefined && { MaxTrailingLogs: values['max-trailing-logs'] }),
       ...(values['min-quorum'] !== undefined && { MinQuorum: values['min-quorum'] }),
@@ -66,3 +64,9 @@ export const operatorAutopilotSetConfig = command({
     return 0;
   },
 });
+
+function parseCleanup(text: string | undefined): boolean | undefined {
+  if (text === undefined) return undefined;
+  if (text === 'true' || text === 'false') return text === 'true';
+  throw new CliError(`-cleanup-dead-servers must be true or false, not "${text}"`);
+}

@@ -25,7 +25,14 @@ const samples: Readonly<Record<FlagKind, string>> = {
   'colon-map': 'a:b',
 };
 
-const samplesByName: Readonly<Record<string, string>> = { 'additional-ipaddress': '10.0.0.1', partition: 'default' };
+const samplesByName: Readonly<Record<string, string>> = {
+  'additional-ipaddress': '10.0.0.1',
+  partition: 'default',
+  filter: 'Name == a',
+  'modify-index': '3',
+  'cleanup-dead-servers': 'true',
+  'bind-vars': 'name=a',
+};
 
 let agent: FakeAgent;
 beforeAll(async () => {
@@ -117,6 +124,24 @@ test.each([
   const parsed = await parseArguments(definition, line.split(' '));
   expect(parsed.values).toEqual(values);
   expect(parsed.warnings.map((text) => Number(/\d+/.exec(text)))).toEqual(positions);
+});
+
+test.each([
+  ['members', '-status=('],
+  ['members', '-filter=('],
+  ['config list', '-filter=('],
+  ['config delete', '-modify-index=last'],
+  ['operator autopilot set-config', '-cleanup-dead-servers=yes'],
+  ['acl binding-rule create', '-bind-vars=name'],
+  ['acl token update', '-append-service-identity=a:b:c'],
+  ['acl token update', '-append-node-identity=a'],
+])('%s ignores the invalid flag %s after a stray word, and warns', async (command, flag) => {
+  const definition = definitions.find(({ name }) => name === command)!;
+  expect(await parseArguments(definition, [stray, flag])).toEqual({
+    values: {},
+    args: [stray, flag],
+    warnings: [expect.stringContaining('belongs to no flag'), expect.stringContaining('has no valid value')],
+  });
 });
 
 describe('maint', () => {

@@ -1,5 +1,6 @@
 /** Decides which grants of a token `acl token update` keeps, and which it replaces. */
 import { CliError, type FlagSpecs, type ValuesOf } from '../../command.ts';
+import { parseNodeIdentities, parseServiceIdentities } from './acl.ts';
 
 export const appendFlags = {
   'append-policy-id': { kind: 'list', value: 'ID', help: 'ID or ID prefix of a policy to add. Can be repeated.' },
@@ -10,8 +11,14 @@ export const appendFlags = {
     kind: 'list',
     value: 'SERVICE[:DC,…]',
     help: 'Service identity to add. Can be repeated.',
+    validate: (text) => parseServiceIdentities([text]),
   },
-  'append-node-identity': { kind: 'list', value: 'NODE:DC', help: 'Node identity to add. Can be repeated.' },
+  'append-node-identity': {
+    kind: 'list',
+    value: 'NODE:DC',
+    help: 'Node identity to add. Can be repeated.',
+    validate: (text) => parseNodeIdentities([text]),
+  },
 } as const satisfies FlagSpecs;
 
 export const mergeFlags = {
