@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
+import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { Timeline } from '../../../../src/agent/local/timeline.ts';
 import { emptyService, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const service = (ID: string, Meta: Readonly<Record<string, string>> = {}): NodeService => ({
@@ -49,6 +51,26 @@ test('the timeline records container, service and check events in order, with th
     previousOutput: '200',
   });
   expect(timeline.read({ since: 0, container: 'other' })).toEqual([]);
+});
+
+test.each<[string, Partial<NodeService>, readonly object[]]>([
+  ['another name', { Service: 'shop' }, [{ kind: 'moved', service: 'shop', serviceId: 'web-1' }]],
+  ['another address', { Address: '10.0.0.2' }, [{ kind: 'moved', service: 'web', serviceId: 'web-1' }]],
+  ['another port', { Port: 8080 }, [{ kind: 'moved', service: 'web', serviceId: 'web-1' }]],
+  ['other tags', { Tags: ['blue'] }, []],
+])('a service that is registered again with %s gets an event only if it has moved', (_, change, events) => {
+  const clock = new VirtualClock();
+  const timeline = new Timeline(clock);
+  const state = new LocalState({
+    clock,
+    random: new SeededRandom(1),
+    options: { checkUpdateIntervalMs: 0, discardCheckOutput: false },
+    onDirty: () => undefined,
+    onEvent: (event) => timeline.recordLocalEvent(event, () => undefined),
+  });
+  state.setService({ service: service('web-1'), token: '', origin: 'api' });
+  state.setService({ service: { ...service('web-1'), ...change }, token: '', origin: 'api' });
+  expect(timeline.read({ since: 0, container: '' })).toMatchObject([{ kind: 'registered', service: 'web' }, ...events]);
 });
 
 test('the timeline keeps the last 2,000 events and counts all events', { tags: 'ci' }, async () => {

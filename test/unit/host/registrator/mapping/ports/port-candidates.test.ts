@@ -691,6 +691,17 @@ describe('orchestrators', () => {
     expect(endpointsOf(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
   });
 
+  test('every service of a swarm task with two mesh ports is in the routing mesh', () => {
+    const mesh = [
+      { ...containerPort(80), publishedPort: 8090 },
+      { ...containerPort(443), publishedPort: 8443 },
+    ];
+    expect(map(task, {}, { mesh }).services).toMatchObject([
+      { definition: { port: 8090 }, isRoutingMesh: true },
+      { definition: { port: 8443 }, isRoutingMesh: true },
+    ]);
+  });
+
   test('on a swarm worker, a skipped port has a hint to use mode=host or a manager', () => {
     expect(map(task).skipped[0]?.hint).toBe('publish it with mode=host, or run the registrator on a manager');
     expect(map(task, {}, { mesh: [] }).skipped[0]?.reason).toBe('not published on the host');
