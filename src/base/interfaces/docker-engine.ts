@@ -340,6 +340,11 @@ export class EngineError extends Error {
   }
 }
 
+/** Docker and Podman both report this option. Another one can contain the word in the path of a seccomp profile. */
+export function isRootlessEngine(info: EngineInfo | undefined): boolean {
+  return info?.SecurityOptions?.includes('name=rootless') === true;
+}
+
 /** Docker reports a container that does not exist with status 404, and Podman with status 500. */
 export function isUnknownContainer(error: unknown): boolean {
   if (!(error instanceof EngineError)) return false;

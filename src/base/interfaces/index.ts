@@ -2,7 +2,7 @@ export type { AppendFile } from './append-file.ts';
 export { type Clock, sleep, type Timer } from './clock.ts';
 export type { DatagramNetwork, DatagramSocket, LoopbackProbe } from './datagram.ts';
 export type * from './docker-engine.ts';
-export { EngineError, execStartMsMax, isUnknownContainer } from './docker-engine.ts';
+export { EngineError, execStartMsMax, isRootlessEngine, isUnknownContainer } from './docker-engine.ts';
 export type { FileStore } from './file-store.ts';
 export type { HttpClient } from './http-client.ts';
 export { type Logger, type LogFields, type LogLevel, logLevels } from './logger.ts';

@@ -5,7 +5,12 @@
  * services are queried only if the hardware identifies a cloud provider, because requests to 169.254.169.254 time out
  * elsewhere.
  */
-import { type ContainerInspect, type DockerEngine, EngineError } from '../../base/interfaces/index.ts';
+import {
+  type ContainerInspect,
+  type DockerEngine,
+  EngineError,
+  isRootlessEngine,
+} from '../../base/interfaces/index.ts';
 import { findIsolatedBridges } from './container-bridges.ts';
 import { decideHostAddress, type HostAddressSettings, isHostAddressConfigured } from './host-address.ts';
 import { publishedPorts } from './published-port-validation.ts';
@@ -271,7 +276,7 @@ async function probeDocker(
         endpoint: docker.endpoint,
         version: version.Version ?? info.ServerVersion ?? '',
         apiVersion: version.ApiVersion ?? '',
-        rootless: info.SecurityOptions?.some((option) => option.includes('rootless')) ?? false,
+        rootless: isRootlessEngine(info),
         desktop: info.OperatingSystem === 'Docker Desktop',
         swarmAddress: info.Swarm?.NodeAddr ?? '',
         container:

@@ -13,6 +13,7 @@ import {
   type DockerFirewall,
   type EngineInfo,
   type EngineVersion,
+  isRootlessEngine,
   isUnknownContainer,
   type NetworkInspect,
 } from '../../../base/interfaces/index.ts';
@@ -121,7 +122,7 @@ export class EngineInspector {
       name,
       podman,
       ...(info !== undefined && !podman && { firewall: firewallOf(info) }),
-      ...(isRootless(info) && { isRootless: true }),
+      ...(isRootlessEngine(info) && { isRootless: true }),
       ownContainerId: this.#ownContainerId,
       ...(own && { ownNetworks: networkNamesOf(own) }),
       remoteAddress,
@@ -278,16 +279,12 @@ function needsBridgeSubnets(inspect: ContainerInspect): boolean {
   return bindings.some(({ HostIp }) => HostIp && !isUnspecified(HostIp) && !isLoopback(HostIp));
 }
 
-function isRootless(info: EngineInfo | undefined): boolean {
-  return info?.SecurityOptions?.includes('name=rootless') === true;
-}
-
 /**
  * Returns whether `--network host` gives a container the daemon's own network namespace instead of the host's. This is
  * the case in rootless Docker before 29.5, but not in Podman.
  */
 function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersion | undefined): boolean {
-  if (!isRootless(info)) return false;
+  if (!isRootlessEngine(info)) return false;
   if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;
   const [major = 0, minor = 0] = (info?.ServerVersion ?? '').split('.').map(Number);
   return major < 29 || (major === 29 && minor < 5);

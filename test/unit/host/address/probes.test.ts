@@ -73,6 +73,17 @@ function engine(containers: Readonly<Record<string, Partial<ContainerInspect>>>,
   };
 }
 
+test.each([
+  [['name=seccomp,profile=builtin', 'name=rootless', 'name=cgroupns'], true],
+  [['name=seccomp,profile=builtin', 'name=userns'], false],
+  [['name=seccomp,profile=/etc/docker/rootless-seccomp.json'], false],
+  [undefined, false],
+])('an engine with the security options %j is rootless: %s', async (SecurityOptions, rootless) => {
+  const docker = { ...engine({}), info: () => Promise.resolve(SecurityOptions ? { SecurityOptions } : {}) };
+  const facts = await collectFacts(setUp({ files: inDocker, docker }).deps, options);
+  expect(facts.docker).toMatchObject({ state: 'found', value: { rootless } });
+});
+
 describe('skipping sources that cannot change the chosen address', () => {
   test('cloud metadata and Docker are not queried outside containers, even on EC2 with a Docker socket', async () => {
     const log: string[] = [];
