@@ -3,7 +3,7 @@
  * of the request is hashed, and the hash is signed with a key derived from the secret, date, region and service. The
  * service repeats the computation and compares the results.
  *
- * No library is used: `aws4` has no types and uses its own clock, and AWS's signer depends on the SDK core.
+ * No library is used: `aws4` would replace only this short file, and AWS's signer depends on the SDK core.
  */
 import { createHash, createHmac } from 'node:crypto';
 
