@@ -13,7 +13,7 @@ import {
 import type { Schedule } from '../decisions/actions/schedule.ts';
 import { type Call, callsFrom } from '../decisions/calls/calls.ts';
 import type { Layout } from '../decisions/layout.ts';
-import { isActive, isStateful, type Site } from '../decisions/placement/sites.ts';
+import { isStartedOrCreated, isStateful, type Site } from '../decisions/placement/sites.ts';
 import { singleWriterEvidenceOf } from '../decisions/stores/recognition.ts';
 import { declaresSharedData, sharedDataLine } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
@@ -59,7 +59,7 @@ function* checkStartHook(situation: Situation, calls: readonly Call[], site: Sit
   if (service.definition.pre_start === undefined || call === undefined || host.hasAgentAsResolver || !isChanged) return;
   yield findingOn(
     situation,
-    isActive(site) && !isStateful(site) ? 'guess' : 'hint',
+    isStartedOrCreated(site) && !isStateful(site) ? 'guess' : 'hint',
     `The pre_start hook of ${service.name} cannot reach ${call.to[0]!.service.name} on another host, and ${service.name} stays down if the hook fails. Make the hook a service, such as migrate, and let ${service.name} wait for it:\n  depends_on: { migrate: { condition: service_completed_successfully } }`,
   );
 }

@@ -2,7 +2,7 @@
 import { formatList } from '../../views/index.ts';
 import { conflictOf } from '../decisions/actions/removal.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
-import { type Container, type Host, isLive } from '../input/hosts.ts';
+import { type Container, type Host, isStarted } from '../input/hosts.ts';
 import { unplannedContainersOn } from '../input/lookups.ts';
 import type { Situation } from '../input/situation.ts';
 import { dockerOn, formatCommand, stopSteps } from './commands.ts';
@@ -13,7 +13,9 @@ export function* checkChangedNetworks({ workstation, project, hosts }: Situation
   const affected = hosts.filter(({ dryRun }) => dryRun.changedNetworks.size > 0);
   if (affected.length === 0) return;
   const stepsOf = (host: Host): string[] => {
-    const running = host.containers.filter((each) => each.project === project.name && !each.isOneOff && isLive(each));
+    const running = host.containers.filter(
+      (each) => each.project === project.name && !each.isOneOff && isStarted(each),
+    );
     const hasData = ({ mounts }: Container): boolean => mounts.some(({ holdsData }) => holdsData);
     // The stores stop last, so that their callers can finish their work.
     return [

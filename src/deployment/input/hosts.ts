@@ -346,8 +346,8 @@ export const agentImageOf = memoize(({ containers }: Host): string => {
   return containers.find(({ name }) => name === agentName)?.image ?? agentName;
 });
 
-/** Whether a container has processes, or Docker is about to start them again. */
-export const isLive = ({ status }: Container): boolean => ['running', 'restarting', 'paused'].includes(status);
+/** Whether a container has processes, or Docker is about to start them again. One that was only created has none. */
+export const isStarted = ({ status }: Container): boolean => ['running', 'restarting', 'paused'].includes(status);
 
 export const isFixedPort = (published: string | number = ''): boolean => !['', '0'].includes(String(published));
 

@@ -5,7 +5,7 @@ import { groundOfCall } from '../decisions/calls/grounds.ts';
 import { settingsTextOf } from '../decisions/calls/mentions.ts';
 import { obstaclesOf } from '../decisions/calls/obstacles.ts';
 import { type Layout, mayBeCalledRemotely } from '../decisions/layout.ts';
-import { activeSitesOf, isActive, type Site } from '../decisions/placement/sites.ts';
+import { activeSitesOf, isStartedOrCreated, type Site } from '../decisions/placement/sites.ts';
 import { variablesAt } from '../decisions/placement/variables.ts';
 import { calledPortsOf } from '../decisions/ports/cluster-ports.ts';
 import { derivesPorts, isServer } from '../decisions/ports/port-labels.ts';
@@ -26,7 +26,7 @@ export function finalConnections(situation: Situation, calls: readonly Call[]): 
     isError(situation, 'declared') && (need === 'declared' || situation.phase === 'verification');
   return mergeSteps(
     calls
-      .filter((call) => isTestable(call) && isActive(call.from))
+      .filter((call) => isTestable(call) && isStartedOrCreated(call.from))
       .filter((call) => mayBeRequired(call) || obstaclesOf(situation, call).length === 0)
       .map((call) => connectStep(call.from, failureOf(situation, call), targetsOf(call))),
   );
@@ -50,7 +50,7 @@ export function requirementSteps(situation: Situation, calls: readonly Call[]): 
       required.push(['require', from.service.name, 'error', ...targetsOf(call)]);
       required.push(['require', to[0]!.service.name, 'error', ...ownTargetsOf(to[0]!)]);
     } else if (ground === 'guess') {
-      const caller = isActive(from) ? from : activeSitesOf(situation, from.service)[0];
+      const caller = isStartedOrCreated(from) ? from : activeSitesOf(situation, from.service)[0];
       const callees = activeSitesOf(situation, to[0]!.service);
       if (caller === undefined || callees.length === 0) continue;
       // Docker resolves the name of every service on the same host, which shows no call.
@@ -145,7 +145,7 @@ const incomingReturnProbes = memoize(({ situation, calls }: Layout) =>
 );
 
 function asReturnProbes(situation: Situation, calls: readonly Call[]): readonly Step[] {
-  const existing = calls.filter(({ to }) => to.some(isActive));
+  const existing = calls.filter(({ to }) => to.some(isStartedOrCreated));
   return finalConnections(situation, existing).map((step): Step => ['on_return', ...asWarning(step)]);
 }
 

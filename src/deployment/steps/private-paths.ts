@@ -5,7 +5,7 @@ import { groundOfPath } from '../decisions/calls/grounds.ts';
 import { sharesNetwork } from '../decisions/calls/networks.ts';
 import { type Path, pathsTo } from '../decisions/calls/paths.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
-import { activeSitesOf, isActive, type Site } from '../decisions/placement/sites.ts';
+import { activeSitesOf, isStartedOrCreated, type Site } from '../decisions/placement/sites.ts';
 import { isError } from '../decisions/severity.ts';
 import { agentImageOf, type PrivatePort } from '../input/hosts.ts';
 import type { Situation } from '../input/situation.ts';
@@ -50,7 +50,7 @@ const targetOf = memoize((sites: readonly Site[]): string =>
 /** Returns a container's calls that can take only this path. One of them outweighs a failure of the host's own connection. */
 function namedCallOf(situation: Situation, { from, callers, to }: Path): string {
   const single = to.filter(({ service }) => activeSitesOf(situation, service).length === 1);
-  for (const { service } of callers.filter(isActive)) {
+  for (const { service } of callers.filter(isStartedOrCreated)) {
     const targets = single
       .filter((site) => sharesNetwork(service, site.service, situation.project.services))
       .flatMap((site) => privatePortsOf(site).map(({ port }) => `${site.service.name}:${port}`));

@@ -7,7 +7,7 @@ import { formatFullList, shellQuote } from '../../../views/index.ts';
 import { namesOf } from '../../decisions/actions/leftovers.ts';
 import type { Place } from '../../decisions/data/places.ts';
 import { overlap, pathWithin } from '../../input/data-names.ts';
-import { agentImageOf, type Container, isLive } from '../../input/hosts.ts';
+import { agentImageOf, type Container, isStarted } from '../../input/hosts.ts';
 import { dockerOn, formatCommand, formatPipe, stopSteps } from '../commands.ts';
 
 /** A directory or a volume, or else a single file. */
@@ -57,7 +57,7 @@ export function uploadCommand(path: string, to: CopiedPlace): string {
 /** Returns the running containers of all projects that can write to a place. */
 function writersAt({ host, location }: Place): readonly Container[] {
   return host.containers.filter(
-    (each) => isLive(each) && each.mounts.some((mount) => mount.holdsData && overlap(mount.location, location)),
+    (each) => isStarted(each) && each.mounts.some((mount) => mount.holdsData && overlap(mount.location, location)),
   );
 }
 

@@ -2,7 +2,14 @@
 import { formatList } from '../../../views/index.ts';
 import { isUnresolved } from '../../decisions/data/places.ts';
 import { finalSitesOf, type Placement, unknownHostsOf } from '../../decisions/placement/placement.ts';
-import { apartFrom, hostNames, hostsLine, isActive, isStateful, type Site } from '../../decisions/placement/sites.ts';
+import {
+  apartFrom,
+  hostNames,
+  hostsLine,
+  isStartedOrCreated,
+  isStateful,
+  type Site,
+} from '../../decisions/placement/sites.ts';
 import { declaresSeparateVolumes, settingsOf } from '../../decisions/placement/variables.ts';
 import { isError } from '../../decisions/severity.ts';
 import { isDataName, isSharedSource } from '../../input/data-names.ts';
@@ -46,7 +53,7 @@ function maySplitData(situation: Situation, placement: Placement): boolean {
     settingsOf(site).has('cluster_ports') || site.containers.some((each) => each.isRegistered);
   if (service.definition.ports === undefined && service.definition.network_mode !== 'host' && !sites.some(isCalled))
     return false;
-  if (sites.filter(isActive).length > 1) return false;
+  if (sites.filter(isStartedOrCreated).length > 1) return false;
   const holdsData = (mount: Mount | ContainerMount): boolean => mount.holdsData && !isDisposable(mount, service);
   // The preparation has yet to measure the volumes. A directory is never measured.
   const mayBeFilled = (host: Host, source: string): boolean =>
@@ -68,7 +75,7 @@ function isDisposable({ source, target }: Mount | ContainerMount, { project }: S
 
 /** Explains an instance that is removed while the service has another one, which has its own data. */
 export function surplusInstance(situation: Situation, { service, targets, leaving }: Placement): string | undefined {
-  const abandoned = leaving.filter((site) => isStateful(site) && isActive(site));
+  const abandoned = leaving.filter((site) => isStateful(site) && isStartedOrCreated(site));
   const existing = targets.find(({ containers }) => containers.length > 0);
   if (service.isJob || abandoned[0] === undefined || existing === undefined) return undefined;
   return declaresSeparateVolumes(existing)
@@ -87,14 +94,14 @@ function separateInstance(situation: Situation, placement: Placement): string | 
     named.some(
       ({ source, statedRole }) => host.filledVolumes.has(source) || (statedRole && linkedPathOf(host, source)),
     );
-  for (const target of targets.filter((site) => isStateful(site) && !isActive(site))) {
+  for (const target of targets.filter((site) => isStateful(site) && !isStartedOrCreated(site))) {
     const isNew = target.containers.length === 0;
     const holders = sites.filter(
       (site) => site !== target && (site.containers.length > 0 || (isNew && hasVolume(site))),
     );
     const others = holders.length > 0 ? holders : targets.filter((site) => site !== target);
     if (declaresSeparateVolumes(target) && !others.some((site) => leaving.includes(site))) continue;
-    if (others.length > 0 && targets.length === 1 && !others.some(isActive)) {
+    if (others.length > 0 && targets.length === 1 && !others.some(isStartedOrCreated)) {
       return `${service.name} has a writable volume, so its data on ${target.host.name} would be separate from that on ${hostNames(others)}. If it needs that data, copy it first, or deploy the service there.`;
     }
     if (others.length > 0) {

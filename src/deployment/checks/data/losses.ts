@@ -17,7 +17,7 @@ import {
   stateOf,
 } from '../../decisions/data/places.ts';
 import { statedRoleOf } from '../../decisions/paths/relative-paths.ts';
-import { hostsLine, isActive, type Site } from '../../decisions/placement/sites.ts';
+import { hostsLine, isStartedOrCreated, type Site } from '../../decisions/placement/sites.ts';
 import { roleLine } from '../../input/block.ts';
 import type { Contents } from '../../input/contents.ts';
 import { pathWithin } from '../../input/data-names.ts';
@@ -234,7 +234,7 @@ function lossByRelocation(change: ComparedChange, before: Contents, after: Conte
   const isSameHost = successor.host === host;
   if (isSameHost && before.identity === after.identity) return undefined;
   const isEqual = before.fingerprint === after.fingerprint;
-  if (isEqual && !(old.holdsData && isActive({ ...successor, containers: [container] }))) return undefined;
+  if (isEqual && !(old.holdsData && isStartedOrCreated({ ...successor, containers: [container] }))) return undefined;
 
   const refuse = (reason: string, remedy: string): Loss => ({
     text: `${describe(change)} ${reason}`,

@@ -1,7 +1,7 @@
 /** Checks that no container starts on data to which another one still writes, as after a rename. */
 import { predecessorsOf } from '../../decisions/actions/removal.ts';
 import { leavingFrom, type Placement, targetsOn } from '../../decisions/placement/placement.ts';
-import { isActive, type Site } from '../../decisions/placement/sites.ts';
+import { isStartedOrCreated, type Site } from '../../decisions/placement/sites.ts';
 import { runningStoreOf, type StoreEvidence } from '../../decisions/stores/recognition.ts';
 import type { Container } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
@@ -31,7 +31,7 @@ export function* checkWriters(
     const store = runningStoreOf(situation.project, site);
     if (store !== undefined)
       yield* isTask ? checkTask(situation, site, store) : warnOfDeclaredWriters(situation, site, all, store);
-    if (!isActive(site)) yield* checkFormerServices(situation, site, all, isTask ? undefined : store);
+    if (!isStartedOrCreated(site)) yield* checkFormerServices(situation, site, all, isTask ? undefined : store);
     if (store !== undefined && !isTask) yield* warnOfFormerServers(situation, site, store);
   }
 }
@@ -82,7 +82,7 @@ function* warnOfFormerServers({ project }: Situation, site: Site, store: StoreEv
     // The project also lists the services that this command removes.
     const isPlanned = container.project === project.name && project.services.has(container.service);
     if (isPlanned || container.isOneOff) return false;
-    return isRunningOn(site, container) ? isActive(site) : container.restartPolicy === 'always';
+    return isRunningOn(site, container) ? isStartedOrCreated(site) : container.restartPolicy === 'always';
   };
   for (const writer of writersOf(site, mayWrite)) {
     const { container, old, next } = writer;
@@ -142,7 +142,7 @@ function* warnOfDeclaredWriters(
     const advice = store.isGuess ? describeGuess(site, store) : separationAdvice;
     yield warning(`${subject} share ${mount.relativePath ?? mount.source} on ${host.name}. ${advice}`);
   }
-  const task = isActive(site)
+  const task = isStartedOrCreated(site)
     ? undefined
     : ownWritersOf(site).find(({ container }) => container.name.includes('-run-'));
   if (task === undefined) return;

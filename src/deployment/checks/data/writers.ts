@@ -1,5 +1,5 @@
 /** Finds the containers that write to the data of a service, and describes the risk. */
-import { isActive, type Site } from '../../decisions/placement/sites.ts';
+import { isStartedOrCreated, type Site } from '../../decisions/placement/sites.ts';
 import { isStoreImage } from '../../decisions/stores/known-stores.ts';
 import { isBackupName, type StoreEvidence } from '../../decisions/stores/recognition.ts';
 import { overlap } from '../../input/data-names.ts';
@@ -28,7 +28,7 @@ export function storeDataOf({ service: { mounts, image }, host }: Site): readonl
 }
 
 export const isRunningOn = (site: Site, container: Container): boolean =>
-  isActive({ ...site, containers: [container] });
+  isStartedOrCreated({ ...site, containers: [container] });
 
 export function writersOf(site: Site, mayWrite = isRunningOn): readonly Writer[] {
   const writable = site.service.mounts.filter(({ holdsData, source }) => holdsData && source !== '');

@@ -1,6 +1,6 @@
 /** Decides which containers must make way for a service, and in which order the others are removed. */
 import { type Container, isFixedPort } from '../../input/hosts.ts';
-import { isActive, isStateful, type Site } from '../placement/sites.ts';
+import { isStartedOrCreated, isStateful, type Site } from '../placement/sites.ts';
 
 /** Returns the fixed host port or the name that a service needs and a container has, such as `the port 80/tcp`. */
 export function conflictOf({ service: { definition } }: Site, container: Container): string | undefined {
@@ -31,7 +31,7 @@ export function predecessorsOf(site: Site, leaving: readonly Site[]): readonly S
     !site.service.isJob &&
     other.service.replicas === 0 &&
     ((site.containers.length === 0 && isWorker(other) && !isStateful(other)) ||
-      (!isActive(site) && other.containers.some((each) => sharesData(site, each))));
+      (!isStartedOrCreated(site) && other.containers.some((each) => sharesData(site, each))));
   return leaving.filter(
     (other) =>
       other.host === site.host &&

@@ -13,7 +13,7 @@ import { isFailing } from '../../input/verdicts.ts';
 import { isCopy } from '../paths/copies.ts';
 import { endsLike, isResolvedTo } from '../paths/relative-paths.ts';
 import type { Placement } from '../placement/placement.ts';
-import { isActive, isStateful, type Site } from '../placement/sites.ts';
+import { isStartedOrCreated, isStateful, type Site } from '../placement/sites.ts';
 import { isLentByContainer, isLentByService, unknownLendersOf } from './borrowing.ts';
 import { isInherited, mayBeBorrowed } from './inheritance.ts';
 import { hasSource, isUnresolved } from './places.ts';
@@ -64,7 +64,7 @@ function movesOf(situation: Situation, { service, targets, leaving }: Placement)
     compare(site, successor).flatMap((change) => {
       const { old, next, isSamePath } = change;
       if (next === undefined && isLentByService(situation, site, old)) return [];
-      if (old.holdsData && isActive(site)) return change;
+      if (old.holdsData && isStartedOrCreated(site)) return change;
       if (added === undefined) return [];
       if (isSamePath || old.isAnonymous || next?.source === old.source) return change;
       const mayBeLent = isLentByContainer(site, old) || hasUnknownOrigin(change);
@@ -98,7 +98,7 @@ const hasNewTarget = (change: Change): boolean =>
 export function leavesOwnData({ host, container, old, successor, isAdvisory }: Change): boolean {
   if (isAdvisory || !old.holdsData || container.service !== successor.service.name) return false;
   const site = { ...successor, host, containers: [container] };
-  return host === successor.host || (isStateful(site) && (isActive(site) || isStateful(successor)));
+  return host === successor.host || (isStateful(site) && (isStartedOrCreated(site) || isStateful(successor)));
 }
 
 /** The workstation has the files of a copy, and a socket or a device holds none. */

@@ -7,7 +7,7 @@ import { dependentsOf, hostNamed, indexBy } from '../../input/lookups.ts';
 import type { Project, Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { isSameHost, type UnknownHost } from '../../input/unknown-hosts.ts';
-import { activeSitesOf, isActive, isListed, isStateful, rankOf, type Site, sitesOf } from './sites.ts';
+import { activeSitesOf, isStartedOrCreated, isListed, isStateful, rankOf, type Site, sitesOf } from './sites.ts';
 import { settingsOf } from './variables.ts';
 
 /** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
@@ -106,7 +106,7 @@ function placeRollout(situation: Situation, service: Service): Placement {
   const hasFailed = (site: Site): boolean =>
     site.containers.length > service.replicas ||
     site.containers.some(({ exitCode }) => !stoppedExitCodes.includes(exitCode));
-  const current = occupied.filter((site) => isActive(site) || (!isStateful(site) && hasFailed(site)));
+  const current = occupied.filter((site) => isStartedOrCreated(site) || (!isStateful(site) && hasFailed(site)));
   const targets = current.length > 0 ? current : occupied;
   return { service, sites, targets, leaving: [] };
 }

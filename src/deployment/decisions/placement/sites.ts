@@ -23,7 +23,7 @@ export function siteOf(service: Service, host: Host): Site {
 const sitesByService = memoize((hosts: readonly Host[]) =>
   memoize((service: Service) => {
     const all = hosts.map((host) => siteOf(service, host));
-    return { all, active: all.filter(isActive) };
+    return { all, active: all.filter(isStartedOrCreated) };
   }),
 );
 
@@ -39,8 +39,8 @@ const hostsOf = memoize((sites: readonly Site[]) => new Set(sites.map(({ host })
 export const apartFrom = (sites: readonly Site[], others: readonly Site[]): readonly Site[] =>
   sites.filter(({ host }) => !hostsOf(others).has(host));
 
-/** Whether the service runs there, or an interrupted deployment was about to start it. */
-export function isActive({ containers }: Site): boolean {
+/** Whether the service runs there, or an interrupted deployment has created its container and was about to start it. */
+export function isStartedOrCreated({ containers }: Site): boolean {
   return containers.some(({ status }) => status !== 'exited' && status !== 'dead');
 }
 
