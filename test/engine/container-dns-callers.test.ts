@@ -29,7 +29,7 @@ function startDb({ engine }: DnsHost, project: string): Promise<string> {
 }
 
 describe.skipIf(skipReason !== undefined).each([
-  ['Docker 28', 'docker-28'],
+  ['Docker 28 or later', 'docker-28'],
   ["the system's Docker", 'system'],
 ] as const)('container DNS on %s', { timeout }, (_, kind) => {
   let host: DnsHost;

@@ -1,15 +1,15 @@
 #!/bin/sh
-# Fails unless the engines in the folder $1 have the major versions that the tests and the manual name. Debian unstable
+# Fails if an engine in the folder $1 is older than the tests require. Later major versions pass, because Debian unstable
 # offers only its current ones. After a failure the engines count as not installed, so that no test uses them.
 set -eu
 folder=$1
 
 check() {
-  found=$("$folder/$3" --version)
-  case $found in *" version $2."*) return ;; esac
+  found=$("$folder/$3" --version) || true
+  major=$(echo "$found" | sed -n '1s/^[^ ]* version v\{0,1\}\([0-9]\{1,\}\)\..*/\1/p')
+  [ "${major:-0}" -lt "$2" ] || return 0
   rm -f "$folder/stamp"
-  echo "engine tests: expected $1 $2, but Debian unstable has \"$found\". Change the version in $0," \
-    'in test/helpers/engine/engine-programs.ts and in docs/reference/compatibility.md.' >&2
+  echo "engine tests: expected $1 $2 or later, but $folder/$3 reports \"$found\"." >&2
   exit 1
 }
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs the dependencies of the engine suites: a Docker engine, a static busybox for building images, the tools that
 # create a network namespace per test engine, and the programs that simulate a host in a container (curl, systemd).
-# It then unpacks Docker 28, Podman 5 and several versions of Compose into .cache, unless PORTOLAN_TEST_DOCKER is `system`.
-# The script is idempotent and must run as root on Debian.
+# It then unpacks a newer Docker, Podman and several versions of Compose into .cache, unless PORTOLAN_TEST_DOCKER is
+# `system`. The script is idempotent and must run as root on Debian.
 set -eu
 
 missing=''

@@ -1,20 +1,22 @@
 #!/bin/sh
-# Unpacks Docker 28, Podman 5 and Compose 5 into the folder $1 without installing them, because Debian 12 has only Docker
-# 20.10. The engines come from Debian unstable, through a separate apt state. Compose comes from conda-forge, and so does
-# the Docker CLI, because Debian's build needs several times as much CPU time to start.
+# Unpacks Docker, Podman and Compose 5 into the folder $1 without installing them, because Debian 12 has only Docker 20.10.
+# The engines have the current versions of Debian unstable. Compose comes from conda-forge, and so does the Docker CLI,
+# because Debian's build needs several times as much CPU time to start.
 #
 #   docker/bin/           dockerd, docker, containerd, runc
 #   docker/cli-plugins/   compose and buildx; `docker/` serves as DOCKER_CONFIG
 #   podman/bin/           podman, conmon, runc and the network helpers
+#   *.version             the versions of the Docker CLI and of Compose
 #
 # The script is idempotent and requires apt, patchelf and micromamba.
 set -eu
 mkdir -p "$1"
 folder=$(realpath "$1")
+unpack=$(dirname "$0")/unpack-unstable.sh
 exec 9>"$folder/lock"
 flock 9
 # The programs contain the absolute path of their libraries, so a folder that has moved is unpacked again.
-stamp="$folder $(cksum <"$0")"
+stamp="$folder $(cat "$0" "$unpack" | cksum)"
 [ "$(cat "$folder/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 
 if ! command -v micromamba >/dev/null 2>&1; then
@@ -27,36 +29,9 @@ rm -rf "$folder/stamp" "$folder/root" "$folder/docker" "$folder/podman" "$folder
 work=$folder/work
 root=$folder/root
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/lists/partial" "$work/packages" "$folder/docker/bin" "$folder/docker/cli-plugins" "$folder/podman/bin"
+mkdir -p "$folder/docker/bin" "$folder/docker/cli-plugins" "$folder/podman/bin"
 
-# Find the machine's first Debian archive in either format of apt's source lists.
-uri=$(cat /etc/apt/sources.list /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list.d/* 2>/dev/null |
-  sed -n -e 's/^URIs: *\([^ ]*\).*/\1/p' -e 's/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' |
-  grep -v -- -security | head -n 1)
-[ -n "$uri" ] || { echo 'engine tests: no Debian archive in /etc/apt/sources.list*' >&2; exit 1; }
-echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $uri sid main" >"$work/archive.list"
-: >"$work/status"
-cat >"$work/apt.conf" <<CONF
-Dir::Etc::sourcelist "$work/archive.list";
-Dir::Etc::sourceparts "/dev/null";
-Dir::State::lists "$work/lists";
-Dir::State::status "$work/status";
-Dir::Cache::pkgcache "$work/pkgcache.bin";
-Dir::Cache::srcpkgcache "";
-Acquire::Languages "none";
-Acquire::Retries "3";
-APT::Sandbox::User "$(id -un)";
-CONF
-apt-get -c "$work/apt.conf" -qq --error-on=any update
-
-# Resolve the packages against an empty system, and keep only the libraries among their dependencies.
-packages='docker.io docker-buildx containerd runc tini-static podman conmon netavark aardvark-dns catatonit'
-# shellcheck disable=SC2086
-apt-get -c "$work/apt.conf" -qq --simulate --no-install-recommends install $packages >"$work/plan"
-libraries=$(awk '$1 == "Inst" && $2 ~ /^(lib|zlib)/ { print $2 }' "$work/plan")
-# shellcheck disable=SC2086
-(cd "$work/packages" && apt-get -c "$work/apt.conf" -qq download $packages $libraries)
-for package in "$work"/packages/*.deb; do dpkg-deb -x "$package" "$root"; done
+sh "$unpack" "$root" docker.io docker-buildx containerd runc tini-static podman conmon netavark aardvark-dns catatonit
 
 lib=$root/usr/lib/$(uname -m)-linux-gnu
 loader=$(find "$lib" -maxdepth 1 -name 'ld-linux*.so.*' | head -n 1)
@@ -74,10 +49,15 @@ provide docker/bin tini-static docker-init
 provide docker/cli-plugins docker-buildx
 for name in podman conmon runc netavark aardvark-dns catatonit; do provide podman/bin "$name"; done
 
+# conda-forge keeps its old versions. This CLI supports the API of Docker 20.10 too, and negotiates with later daemons.
 micromamba create --quiet --yes --root-prefix "$work/mamba" --prefix "$work/clients" --override-channels \
   --channel conda-forge --no-deps 'docker-compose=5' 'docker-cli=28' >/dev/null
 cp -L "$work/clients/bin/docker" "$folder/docker/bin/"
 cp -L "$(find "$work/clients" -name docker-compose | head -n 1)" "$folder/docker/cli-plugins/"
+# These builds do not report their versions, but the names of the packages' records contain them.
+for name in docker-cli docker-compose; do
+  basename "$work/clients/conda-meta/$name"-*.json | cut -d - -f 3 >"$folder/$name.version"
+done
 
 "$folder/docker/bin/dockerd" --version
 DOCKER_CONFIG=$folder/docker "$folder/docker/bin/docker" compose version

@@ -4,7 +4,7 @@
 set -eu
 mkdir -p "$1"
 folder=$(realpath "$1")
-download=$(realpath "$(dirname "$0")/../../helpers/programs/download-debian.sh")
+unpack=$(realpath "$(dirname "$0")/unpack-unstable.sh")
 exec 9>"$folder/lock"
 flock 9
 # The program contains the absolute path of its libraries, so it no longer starts after the folder has moved.
@@ -13,8 +13,7 @@ if "$folder/nginx" -v 2>/dev/null; then exit; fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-sh "$download" sid nginx libc6 libcrypt1 libpcre2-8-0 libssl3t64 libzstd1 zlib1g
-for package in *.deb; do dpkg-deb -x "$package" root; done
+sh "$unpack" root nginx
 rm -rf "${folder:?}/lib"
 mkdir "$folder/lib"
 cp -P "root/usr/lib/$(uname -m)-linux-gnu"/*.so* "$folder/lib"

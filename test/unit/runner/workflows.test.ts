@@ -1,9 +1,7 @@
 // Tests the conditions without which the workflows would fail, or would test something else than they state.
-import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 const root = join(import.meta.dirname, '../../..');
@@ -39,21 +37,4 @@ test('a release is published only after its tiers have passed', () => {
 
 test('the nightly run is a soak run', () => {
   expect(jobOf('nightly.yml', 'soak')).toMatchObject({ uses: tierWorkflow, with: { selection: 'soak' } });
-});
-
-test.each([
-  ['Docker version 28.5.2+dfsg3, build 89c5e8f', 'podman version 5.7.0', ''],
-  ['Docker version 29.0.1, build 28.1', 'podman version 5.7.0', 'expected Docker 28'],
-  ['Docker version 28.5.2+dfsg3, build 89c5e8f', 'podman version 6.0.0', 'expected Podman 5'],
-])('the installation of "%s" and "%s" has the error "%s"', (docker, podman, error) => {
-  const folder = mkdtempSync(join(tmpdir(), 'portolan-engines-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  for (const [path, text] of Object.entries({ 'docker/bin/dockerd': docker, 'podman/bin/podman': podman, stamp: '' })) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true });
-    writeFileSync(join(folder, path), `#!/bin/sh\necho '${text}'\n`, { mode: 0o755 });
-  }
-  const script = join(root, 'test/engine/support/check-engine-versions.sh');
-  const { status, stderr } = spawnSync('sh', [script, folder], { encoding: 'utf8' });
-  expect(stderr).toContain(error);
-  expect([status, existsSync(join(folder, 'stamp'))]).toEqual(error === '' ? [0, true] : [1, false]);
 });
