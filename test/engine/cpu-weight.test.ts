@@ -10,17 +10,16 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { engineSkipReason, startEngine } from '../helpers/engine/dockerd.ts';
 import { composeConfigDirs, engineEnv, type EngineKind } from '../helpers/engine/engine-programs.ts';
 import { repository } from '../helpers/engine/images/base-images.ts';
+import { hasCgroupV1, isPodman5, mountCgroupV2 } from '../helpers/engine/podman.ts';
 
 const run = promisify(execFile);
 const timeout = 300_000;
 const hostFile = readFileSync(join(repository, 'compose/host/compose.yaml'), 'utf8');
 const fileWithoutWeight = hostFile.replace(/^ +cpu_shares:.*\n/m, '');
 
-/** A controller belongs to one hierarchy, so a machine with cgroup v1 has a v2 hierarchy without the CPU controller. */
-const hasCgroupV1 = /^cgroup \/sys\/fs\/cgroup\/cpu /m.test(readFileSync('/proc/mounts', 'utf8'));
 const withoutController = {
   v1: 'umount /sys/fs/cgroup/cpu',
-  v2: 'umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup',
+  v2: mountCgroupV2,
 };
 
 /** @param mounts Commands that change the mounts that the engine sees. */
@@ -86,31 +85,37 @@ async function startHost(kind: EngineKind, mounts = 'true', composeVersion = '5'
   };
 }
 
-const isSkipped = engineSkipReason({ kind: 'podman-5' }) !== undefined || !hasCgroupV1;
+const isSkipped = engineSkipReason({ kind: 'podman-5' }) !== undefined || !hasCgroupV1();
+const supportsCgroupV1 = (kind: EngineKind): boolean => kind !== 'podman-5' || isPodman5();
+const withoutSupport = 'this version of Podman does not support cgroup v1';
 
 describe.skipIf(isSkipped)("the agent's CPU weight", { tags: 'release', timeout }, () => {
-  test.each([
+  test.for([
     ['docker-28', '5'],
     ['docker-28', '2.26.1'],
     ['podman-5', '5'],
-  ] as const)('comes with an upgrade on %s with Compose %s, unless the user sets another', async (kind, version) => {
-    const host = await startHost(kind, 'true', version);
-    await host.install(fileWithoutWeight);
-    await expect(host.install(hostFile, 'PORTOLAN_LOCAL_CONFIG=broken', '1')).rejects.toThrow(
-      'the previous one runs again',
-    );
-    expect(await host.shares()).toBe(1024);
-    await host.install(hostFile, '', '60');
-    expect(await host.shares()).toBe(20_480);
-    await host.sh('-c', 'docker compose up -d --force-recreate');
-    expect(await host.shares()).toBe(20_480);
-    await expect(host.install(hostFile, 'PORTOLAN_CPU_SHARES=high', '60')).rejects.toThrow('agent keeps running');
-    await host.install(hostFile, 'PORTOLAN_CPU_SHARES=0', '60');
-    expect(await host.shares()).toBe(1024);
-    host.override({ cpu_shares: 512 });
-    await host.install(hostFile, '', '60');
-    expect(await host.shares()).toBe(512);
-  });
+  ] as const)(
+    'comes with an upgrade on %s with Compose %s, unless the user sets another',
+    async ([kind, version], { skip }) => {
+      skip(!supportsCgroupV1(kind), withoutSupport);
+      const host = await startHost(kind, 'true', version);
+      await host.install(fileWithoutWeight);
+      await expect(host.install(hostFile, 'PORTOLAN_LOCAL_CONFIG=broken', '1')).rejects.toThrow(
+        'the previous one runs again',
+      );
+      expect(await host.shares()).toBe(1024);
+      await host.install(hostFile, '', '60');
+      expect(await host.shares()).toBe(20_480);
+      await host.sh('-c', 'docker compose up -d --force-recreate');
+      expect(await host.shares()).toBe(20_480);
+      await expect(host.install(hostFile, 'PORTOLAN_CPU_SHARES=high', '60')).rejects.toThrow('agent keeps running');
+      await host.install(hostFile, 'PORTOLAN_CPU_SHARES=0', '60');
+      expect(await host.shares()).toBe(1024);
+      host.override({ cpu_shares: 512 });
+      await host.install(hostFile, '', '60');
+      expect(await host.shares()).toBe(512);
+    },
+  );
 
   test('applies to a manual start only if the user sets it', async () => {
     const host = await startHost('docker-28');
@@ -120,20 +125,24 @@ describe.skipIf(isSkipped)("the agent's CPU weight", { tags: 'release', timeout 
     expect(await host.shares()).toBe(20_480);
   });
 
-  test.each([
+  test.for([
     ['docker-28', 'v1', false],
     ['docker-28', 'v2', false],
     ['podman-5', 'v1', false],
     ['podman-5', 'v2', true],
-  ] as const)('does not prevent a start on %s with cgroup %s and no CPU controller', async (kind, version, retries) => {
-    const host = await startHost(kind, withoutController[version]);
-    await host.startManually();
-    expect(await host.isRunning()).toBe(true);
-    await host.install(fileWithoutWeight);
-    const output = await host.install(hostFile, '', '60');
-    expect(output.includes('starts without a CPU weight')).toBe(retries);
-    expect(await host.isRunning()).toBe(true);
-    await host.sh('-c', 'docker compose up -d --force-recreate');
-    expect(await host.isRunning()).toBe(true);
-  });
+  ] as const)(
+    'does not prevent a start on %s with cgroup %s and no CPU controller',
+    async ([kind, version, retries], { skip }) => {
+      skip(version === 'v1' && !supportsCgroupV1(kind), withoutSupport);
+      const host = await startHost(kind, withoutController[version]);
+      await host.startManually();
+      expect(await host.isRunning()).toBe(true);
+      await host.install(fileWithoutWeight);
+      const output = await host.install(hostFile, '', '60');
+      expect(output.includes('starts without a CPU weight')).toBe(retries);
+      expect(await host.isRunning()).toBe(true);
+      await host.sh('-c', 'docker compose up -d --force-recreate');
+      expect(await host.isRunning()).toBe(true);
+    },
+  );
 });

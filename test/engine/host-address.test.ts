@@ -56,10 +56,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     const request = `printf 'GET /health HTTP/1.0\\r\\n\\r\\n' | nc -w 5 ${Address} ${Port}`;
     return (await engine.docker('exec', container, 'sh', '-c', request)).split('\n').at(-1)!;
   };
-  const logOf = async (container: string): Promise<string> => {
-    const { stdout, stderr } = await run('docker', ['-H', engine.host, 'logs', container]);
-    return stdout + stderr;
-  };
+  const logOf = (container: string): Promise<string> => engine.api.logs(container);
 
   test('the agent registers published ports at an address that the host and the containers of every network can reach', async () => {
     await startAgent('agent', 8500, '-dev');

@@ -19,7 +19,7 @@ const recoveryMsMax = 180_000;
 /** The longest time from the start of a call until caller.ts has printed its result, in ms. */
 const callMsMax = 10_500;
 
-type HostKind = Pick<MachineOptions, 'dockerdArgs' | 'beforeDocker'>;
+type HostKind = Pick<MachineOptions, 'dockerdArgs' | 'hasSystemDocker' | 'beforeDocker'>;
 
 /** The machine gets its own copy of ufw's configuration. The rules are those of the tutorial of version 0.2.0. */
 const ufw = `
@@ -42,7 +42,8 @@ export const hostKinds = {
   /** Docker 20.10 derives hardware addresses from IP addresses. */
   oldDockerWithLegacyIptables: {
     dockerdArgs: [],
-    beforeDocker: `PATH=/usr/sbin:/usr/bin:/sbin:/bin\n${legacyIptables}`,
+    hasSystemDocker: true,
+    beforeDocker: legacyIptables,
   },
   /** The nft of the image crashes if it reads this set. */
   debian13WithoutProxy: {

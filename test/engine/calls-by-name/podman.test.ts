@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
+import { isPodman5 } from '../../helpers/engine/podman.ts';
 import { Router, runIn } from '../support/router.ts';
 
 const timeout = 300_000;
@@ -19,6 +20,9 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
   const api = async (path: string) => JSON.parse(await onHost(...curl, `127.0.0.1:8500/v1/${path}`));
   const serve = (name: string, ...options: readonly string[]): Promise<string> =>
     engine.run(`--name=${name}`, '-l', `SERVICE_NAME=${name}`, ...options, 'acme/plain', 'serve', name, '80');
+  /** Creates a network without isolation, which is the default only in Podman 5. */
+  const createOpenNetwork = (...args: readonly string[]): Promise<string> =>
+    engine.podman('network', 'create', '--opt', 'isolate=false', ...args);
 
   beforeAll(async () => {
     engine = await startEngine({ kind: 'podman-5', own: true });
@@ -35,7 +39,7 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
       '-virtual-addresses',
       '-container-dns',
     );
-    await engine.podman('network', 'create', '--disable-dns', 'app');
+    await createOpenNetwork('--disable-dns', 'app');
     await serve('published', '-p', '80');
     await serve('fixed', '-p', '8080:80', '--network=app');
     await serve('unpublished', '-l', 'SERVICE_CLUSTER_PORTS=80', '--network=app');
@@ -70,8 +74,12 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
   });
 
   test('a call between isolated networks times out, and the remedies of the manual work', async () => {
-    for (const network of ['left', 'right']) await engine.docker('network', 'create', network);
-    await engine.podman('network', 'create', '--opt', 'isolate=false', 'open');
+    for (const network of ['left', 'right']) {
+      // Later versions isolate a Docker client's networks strictly, so that open networks cannot reach them either.
+      if (isPodman5()) await engine.docker('network', 'create', network);
+      else await engine.podman('network', 'create', '--opt', 'isolate=true', network);
+    }
+    await createOpenNetwork('open');
     await serve('isolated', '-l', 'SERVICE_CLUSTER_PORTS=80', '--network=left');
     for (const network of ['right', 'open']) await serve(`on-${network}`, `--network=${network}`);
     const lookUp = () => onHost('dig', '+short', '-p', '8600', '@127.0.0.1', 'isolated.virtual.consul');
@@ -88,8 +96,8 @@ describe.skipIf(engineSkipReason({ kind: 'podman-5' }) !== undefined)('calls by 
 
   test('a private port admits only the containers of its networks and the host', async () => {
     const [{ subnets }] = JSON.parse(await engine.podman('network', 'inspect', 'podman'));
-    for (const network of ['front', 'back']) await engine.podman('network', 'create', network);
-    await engine.podman('network', 'create', '--internal', '--disable-dns', 'inner');
+    for (const network of ['front', 'back']) await createOpenNetwork(network);
+    await createOpenNetwork('--internal', '--disable-dns', 'inner');
     await serve('db', '-l', 'SERVICE_CLUSTER_PORTS=80/private', '--network=back', '--network=inner');
     const networksOf = { job: 'back', api: 'front,back', report: 'front,inner', outsider: 'front' };
     for (const [name, networks] of Object.entries(networksOf)) {

@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
-import { dockerConfigDir, engineEnv } from '../../helpers/engine/engine-programs.ts';
+import { defaultDockerdArgs, dockerConfigDir, engineEnv } from '../../helpers/engine/engine-programs.ts';
 import { pollCommand } from '../support/poll-command.ts';
 import { dnsmasq, exampleAddress } from '../support/router.ts';
 
@@ -136,6 +136,8 @@ export interface MachineOptions {
   /** The directory for the machine's disk. Its file `pid` names a process of the machine while it runs. */
   readonly directory: string;
   readonly dockerdArgs: readonly string[];
+  /** Runs the system's dockerd instead of the unpacked one. */
+  readonly hasSystemDocker?: boolean;
   /** A script that runs in the shell that starts Docker. It may change `PATH`. */
   readonly beforeDocker?: string;
 }
@@ -181,10 +183,16 @@ export class Machine {
   }
 
   async startDocker(): Promise<void> {
-    const { name, directory, dockerdArgs, beforeDocker = '' } = this.#options;
+    const { name, directory, dockerdArgs, hasSystemDocker = false, beforeDocker = '' } = this.#options;
     // In Docker's default cgroup, the containers of all hosts would together get the CPU share of one outside process.
-    const options = [`--data-root=${directory}/docker`, `--cgroup-parent=/portolan-${name}/docker`, ...dockerdArgs];
+    const options = [
+      `--data-root=${directory}/docker`,
+      `--cgroup-parent=/portolan-${name}/docker`,
+      ...defaultDockerdArgs(hasSystemDocker ? 'system' : 'docker-28'),
+      ...dockerdArgs,
+    ];
     await this.sh(`
+      ${hasSystemDocker ? 'PATH=/usr/sbin:/usr/bin:/sbin:/bin' : ''}
       ${beforeDocker}
       setsid dockerd ${options.join(' ')} >>../dockerd.log 2>&1 &`);
     await pollCommand(`Docker on ${name}`, () => this.docker('version').catch(() => false as const), daemonMsMax);

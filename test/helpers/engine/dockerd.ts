@@ -12,10 +12,17 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../wait.ts';
 import { EngineApi } from '../engine-api.ts';
-import { defaultEngineKind, engineEnv, type EngineKind, installationStamp, programDirs } from './engine-programs.ts';
+import {
+  defaultDockerdArgs,
+  defaultEngineKind,
+  engineEnv,
+  type EngineKind,
+  installationStamp,
+  programDirs,
+} from './engine-programs.ts';
 import { importImages } from './images/busybox-images.ts';
 import { copyImageStore } from './images/image-store.ts';
-import { configurePodman } from './podman.ts';
+import { configurePodman, podmanServiceCommand } from './podman.ts';
 
 const run = promisify(execFile);
 
@@ -276,7 +283,7 @@ class DedicatedEngine extends ExternalEngine {
     const env = engineEnv(this.kind);
     if (this.kind === 'podman-5') {
       const variables = await configurePodman(this.#dir, `10.214.${slot}.0/24`);
-      return { argv: ['podman', 'system', 'service', '--time=0', this.host], env: { ...env, ...variables } };
+      return { argv: podmanServiceCommand(this.host), env: { ...env, ...variables } };
     }
     const argv = [
       'dockerd',
@@ -286,6 +293,7 @@ class DedicatedEngine extends ExternalEngine {
       `--pidfile=${this.#dir}/docker.pid`,
       `--bip=10.214.${slot}.1/24`,
       `--default-address-pool=base=10.${216 + (slot >> 6)}.${(slot & 63) * 4}.0/22,size=26`,
+      ...defaultDockerdArgs(this.kind),
       ...this.#args,
     ];
     return { argv, env };

@@ -2,7 +2,10 @@
 import { join, resolve } from 'node:path';
 
 const engineKinds = ['docker-28', 'podman-5', 'system'] as const;
-/** `system` is the Docker on the PATH, which is Docker 20.10 on Debian 12. */
+/**
+ * `docker-28` and `podman-5` are the engines of Debian unstable, which have that major version or a later one. `system` is
+ * the Docker on the PATH, which is Docker 20.10 on Debian 12.
+ */
 export type EngineKind = (typeof engineKinds)[number];
 
 const unpacked = resolve(import.meta.dirname, '../../../.cache/engines');
@@ -37,6 +40,14 @@ export function programDirs(kind: EngineKind): readonly string[] {
 /** Returns the environment for an engine's daemon and CLI. */
 export function engineEnv(kind: EngineKind): NodeJS.ProcessEnv {
   return { ...process.env, PATH: [...programDirs(kind), process.env['PATH'] ?? ''].join(':') };
+}
+
+/**
+ * Returns the first arguments of dockerd, which later ones override. Docker 29 uses the containerd image store by default,
+ * but only the classic store can be copied between engines. Docker 20.10 lacks the flag.
+ */
+export function defaultDockerdArgs(kind: EngineKind): readonly string[] {
+  return kind === 'docker-28' ? ['--feature=containerd-snapshotter=false'] : [];
 }
 
 /** Returns the file that exists once the engine has been unpacked completely, or undefined for the system's engine. */
