@@ -129,6 +129,14 @@ class MonitoredAgent {
   }
 }
 
+/** Returns the request with the highest value of each column, for each agent. */
+function worstOf(findings: readonly Finding[]): readonly Finding[] {
+  const worst = (['turnMs', 'collectionMs', 'othersMs', 'tookMs'] as const).flatMap((column) =>
+    findings.filter((one) => findings.every((other) => other.subject !== one.subject || other[column] <= one[column])),
+  );
+  return findings.filter((finding) => worst.includes(finding));
+}
+
 type Measure = (context: Context, folder: string, records: number, findings: Finding[]) => Promise<void>;
 
 export const measureAgentResponses = (context: Context): Promise<Section> =>
@@ -150,9 +158,9 @@ async function measured(context: Context, of: string, kind: string, measure: Mea
   return {
     title: `Large responses from ${of} with ${count(records)} ${kind}`,
     method:
-      'Each request is sent twice, the second time after a change, and the table shows the larger values. "Blocked" is the CPU time of the longest event loop iteration without garbage collection, which "GC" shows separately. "Delay" is the longest wall time of a small request on another connection. A restricted token may read half of the records.',
+      'Each request is sent twice, the second time after a change, and the larger values count. For each agent, the table shows only the requests with the highest value of a column. "Blocked" is the CPU time of the longest event loop iteration without garbage collection, which "GC" shows separately. "Delay" is the longest wall time of a small request on another connection. A restricted token may read half of the records.',
     columns: ['Request', 'Blocked (ms)', 'GC (ms)', 'Delay (ms)', 'Response time (ms)'],
-    rows: findings.map(({ subject, label, turnMs, collectionMs, othersMs, tookMs }): Row => ({
+    rows: worstOf(findings).map(({ subject, label, turnMs, collectionMs, othersMs, tookMs }): Row => ({
       cells: [`${subject}: ${label}`, show(turnMs), show(collectionMs), show(othersMs), show(tookMs)],
     })),
     data: findings,

@@ -21,14 +21,7 @@ import { publishComparison } from './consul-comparison/publish.ts';
 import { measureRegistration } from './registration.ts';
 import { measureStart } from './start.ts';
 import type { Context } from './support/context.ts';
-import {
-  checkThresholds,
-  describeMachine,
-  machineText,
-  printSection,
-  progress,
-  writeReport,
-} from './support/report.ts';
+import { checkThresholds, describeMachine, originText, printSection, progress, writeReport } from './support/report.ts';
 
 interface Measurement {
   readonly measure: (context: Context) => Promise<ComparisonSection>;
@@ -88,7 +81,6 @@ if (former === undefined) {
 }
 const { method, comparisons } = sections[0] ?? {};
 if (values.only === undefined && !values.quick && comparisons !== undefined) {
-  publishComparison(root, `${machineText(machine, command)}\n\n${method}`, comparisons);
-  progress('updated docs/reference/benchmarks.md and docs/images/benchmarks.svg');
+  publishComparison(`${method}\n\n${originText(machine, command)}`, comparisons);
 }
 checkThresholds(sections);

@@ -5,7 +5,16 @@
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { publishSections } from '../support/publish.ts';
-import { checkThresholds, count, printSection, progress, type Row, type Section, show } from '../support/report.ts';
+import {
+  benchmarkPage,
+  checkThresholds,
+  count,
+  printSection,
+  progress,
+  type Row,
+  type Section,
+  show,
+} from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { callerProject, CatalogCluster } from './cluster.ts';
 import { instanceOf, instancesPerService, nodeOf, nodeTransaction, servicesPerNode } from './records.ts';
@@ -172,7 +181,7 @@ try {
   printSection(load);
   if (!isQuick) {
     publishSections({ report: 'catalog-growth', command: 'npm run bench -- catalog', loadAtStart }, [
-      { section: growth, page: 'docs/reference/benchmarks.md', marker: 'catalog' },
+      { section: growth, page: benchmarkPage, marker: 'catalog' },
       { section: load, page: 'docs/operations/sizing.md', marker: 'server-load' },
     ]);
   }

@@ -7,24 +7,22 @@ import type { Scale } from './scale.ts';
 import type { Figure, Recorder } from './figures.ts';
 
 const run = promisify(execFile);
-const commands: readonly { readonly ours: string; readonly theirs: string }[] = [
+const commands: readonly { readonly ours: string; readonly theirs: string; readonly table: Figure['table'] }[] = [
   // Consul has no `health` command. Portolan's `health` is compared with Consul's `members`, which users run as a
   // health probe.
-  { ours: 'health', theirs: 'members' },
-  { ours: 'version', theirs: 'version' },
-  { ours: 'members', theirs: 'members' },
+  { ours: 'health', theirs: 'members', table: 'resources' },
+  { ours: 'version', theirs: 'version', table: 'resources' },
+  { ours: 'members', theirs: 'members', table: 'headlines' },
 ];
 const startFigure: Figure = {
   name: 'Development mode: startup until a leader is elected',
   unit: 'ms',
   table: 'resources',
-  lowerIsBetter: true,
 };
 const firstResponseFigure: Figure = {
   name: 'Development mode: startup until the first response',
   unit: 'ms',
-  table: 'resources',
-  lowerIsBetter: true,
+  table: 'headlines',
 };
 
 export async function measureStarts(
@@ -48,14 +46,9 @@ export async function measureCommands(
   scale: Scale,
   note: Recorder,
 ): Promise<void> {
-  for (const { ours, theirs } of commands) {
+  for (const { ours, theirs, table } of commands) {
     progress(`measuring the command ${ours}`);
-    const figure: Figure = {
-      name: `CLI: CPU time of \`${ours}\``,
-      unit: 'ms',
-      table: 'resources',
-      lowerIsBetter: true,
-    };
+    const figure: Figure = { name: `CLI: CPU time of \`${ours}\``, unit: 'ms', table };
     // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
     for (const [at, { name, command, isConsul }] of alternating([...subjects.entries()], scale.commands)) {
       const { address, target } = agents[at]!;

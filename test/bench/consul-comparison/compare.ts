@@ -19,9 +19,10 @@ import {
 import { measureCommands, measureStarts } from './commands.ts';
 import { fillFew, fillMany } from './seed-data.ts';
 import { complete, type Scale, quick } from './scale.ts';
-import { type Comparison, type Figure, Measurements, type Recorder } from './figures.ts';
+import { type Figure, type FigureComparison, Measurements, type Recorder } from './figures.ts';
 import { measureGrowth } from './growth.ts';
 import { measureLoads, readLoads } from './loads.ts';
+import { measureRegistrations, warmUpRegistrations } from './registration.ts';
 import { measureWrites } from './writes.ts';
 
 const port = 21_200;
@@ -32,11 +33,8 @@ const portsEach = 100;
  * limit to be high enough for this value.
  */
 const configuration = '-hcl=limits = { http_max_conns_per_client = 15000 }';
-/**
- * The number of concurrent HTTP connections or DNS queries. The first value is for a `-dev` agent, and the second is
- * for a server with its log on disk.
- */
-const clientsOfDev = 16;
+/** The number of concurrent HTTP connections or DNS queries for a client agent, and for a server. */
+const clientsOfClient = 16;
 const clientsOfServer = 32;
 /**
  * The resident memory of an idle gliderlabs/registrator (MB). It is added to Consul's memory, because Portolan has a
@@ -53,31 +51,26 @@ const idleFigure: Figure = {
   name: 'Development mode: CPU usage when idle',
   unit: '% of a core',
   table: 'resources',
-  lowerIsBetter: true,
 };
 const idleMemoryFigure: Figure = {
   name: 'Development mode: memory when idle, with registrator',
   unit: 'MB',
   table: 'resources',
-  lowerIsBetter: true,
 };
 const wakeFigure = (watchers: number): Figure => ({
   name: `Development mode: notifying ${count(watchers)} blocking queries`,
   unit: 'ms',
   table: 'latency',
-  lowerIsBetter: true,
 });
 const memoryFigure = (where: string): Figure => ({
   name: `${where}: memory after the read benchmarks`,
   unit: 'MB',
   table: 'resources',
-  lowerIsBetter: true,
 });
 const anonymousMemoryFigure: Figure = {
   name: 'Server: the same, without file-backed pages',
   unit: 'MB',
   table: 'resources',
-  lowerIsBetter: true,
 };
 
 export interface ComparisonSection extends Section {
@@ -85,7 +78,7 @@ export interface ComparisonSection extends Section {
    * The results that are published in the documentation. If several Portolan builds are measured, only the first one is
    * included. The field is absent if the comparison was skipped.
    */
-  readonly comparisons?: readonly Comparison[];
+  readonly comparisons?: readonly FigureComparison[];
 }
 
 /** @param scope `clients` measures only the client agents of a Consul server. */
@@ -109,6 +102,7 @@ export async function compareWithConsul(
   const { note } = measurements;
   if (scope === 'all') {
     await measureStarts(subjects, port, scale, note);
+    await measureRegistrations(subjects, port, scale, note);
     await measureDev(subjects, scale, note);
     await measureServers(subjects, scale, note);
     await measureWithAcls(subjects, scale, note);
@@ -118,14 +112,23 @@ export async function compareWithConsul(
     for (const subject of subjects) await measureGrowth(subject, port, scale, note);
     for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
   }
-  const method =
+  const method = [
     'Both programs use the same configuration, run in alternating rounds, and share the machine with the load ' +
-    `generators (wrk and dnsperf) over loopback. Each figure is a median: of ${scale.loadRounds} rounds of ${scale.loadS} s for ` +
-    `reads, ${scale.rounds} rounds of ${scale.writesS} s for writes, ${scale.rounds} rounds of ${longListS} s for the list of the large ` +
-    `catalog, ${scale.starts} starts, and ${scale.commands} runs of each command. Servers have their log on disk and ` +
-    `${clientsOfServer} concurrent readers; other agents have ${clientsOfDev}. Health and DNS queries return five instances. ` +
-    `Consul's idle memory includes ${registratorMb} MB for gliderlabs/registrator. Consul has no \`health\` command, so it ` +
-    'runs `members` instead. `NODE_EXTRA_CA_CERTS` is not set.';
+      'generators (wrk and dnsperf) over loopback. Servers have their log on disk. `NODE_EXTRA_CA_CERTS` is not set. ' +
+      'Each figure of a repeated measurement is a median.',
+    '',
+    '- **Registration:** Each program runs one server and two client agents. The time runs from the request that ' +
+      'registers a new service without a check on one client agent to the first DNS answer of the other. ' +
+      `${scale.registrations} registrations are measured, after ${warmUpRegistrations} that are not.`,
+    `- **Reads:** A load runs for ${scale.loadRounds} rounds of ${scale.loadS} s, or ${scale.rounds} rounds of ${longListS} s ` +
+      `for the list of the large catalog. A server has ${clientsOfServer} concurrent readers, and a client agent has ` +
+      `${clientsOfClient}. Health and DNS queries return five instances.`,
+    `- **Writes:** A load runs for ${scale.rounds} rounds of ${scale.writesS} s.`,
+    `- **Startup and CLI:** Each agent starts ${scale.starts} times, and each command runs ${scale.commands} times. ` +
+      'Consul has no `health` command, so it runs `members` instead.',
+    `- **Memory:** The figure is the resident set size. In development mode, Consul's includes ${registratorMb} MB for ` +
+      'gliderlabs/registrator.',
+  ].join('\n');
   const builds = ours.map(({ name }) => name);
   return {
     ...measurements.section(title, method, builds, consul.name),
@@ -169,8 +172,6 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
     }
     await measureCommands(subjects, running, scale, note);
     for (const subject of running) await fillFew(subject);
-    const { kv, health, a, srv } = readLoads('Development mode', clientsOfDev, 'web');
-    await measureLoads(running, [kv, health, a, srv], scale, note);
     for (const subject of alternating(running, scale.rounds)) {
       progress(`notifying ${scale.watchers} blocking queries: ${subject.name}`);
       const { lastWakeMs } = await measureFanOut(subject, scale.watchers, scale.wakes);
@@ -229,7 +230,7 @@ async function measureClients(
     await server.started();
     await fillFew(server);
     await withAll(subjects, { joins: server.gossipPort }, async (running) => {
-      const { kv, health, a, srv } = readLoads('Client of a Consul server', clientsOfDev, 'web');
+      const { kv, health, a, srv } = readLoads('Client of a Consul server', clientsOfClient, 'web');
       await measureLoads(running, [kv, health, a, srv], scale, note);
     });
   } finally {

@@ -1,30 +1,17 @@
 /** Collects the measurements of each program and builds the table of ratios. */
-import { type Row, type Section, show } from '../support/report.ts';
+import { cellsOf, type Comparison } from '../support/page.ts';
+import type { Row, Section } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 
 export interface Figure {
   readonly name: string;
   readonly unit: string;
-  readonly lowerIsBetter?: boolean;
   /** The table of the benchmark page that shows the figure. */
-  readonly table: 'reads' | 'writes' | 'latency' | 'resources';
+  readonly table: 'headlines' | 'reads' | 'writes' | 'latency' | 'resources';
 }
 
-/**
- * The median measurements of Portolan and Consul for one benchmark figure. The value is NaN for a program that was not
- * measured.
- */
-export interface Comparison {
-  readonly figure: Figure;
-  readonly portolan: number;
-  readonly consul: number;
-}
-
-/** Returns the table cells for the name, both values and their ratio. */
-export function cellsOf({ figure, portolan, consul }: Comparison): string[] {
-  const ratio = portolan / consul;
-  const values = [portolan, consul].map((value) => (Number.isFinite(value) ? show(value) : ''));
-  return [`${figure.name} (${figure.unit})`, ...values, Number.isFinite(ratio) ? ratio.toFixed(2) : ''];
+export interface FigureComparison extends Comparison {
+  readonly table: Figure['table'];
 }
 
 /** Records one measurement of a figure. */
@@ -40,9 +27,10 @@ export class Measurements {
     row.values.set(subject, [...(row.values.get(subject) ?? []), value]);
   };
 
-  compare(build: string, consul: string): Comparison[] {
+  compare(build: string, consul: string): FigureComparison[] {
     return [...this.#rows.values()].map(({ figure, values }) => ({
-      figure,
+      name: `${figure.name} (${figure.unit})`,
+      table: figure.table,
       portolan: median(values.get(build) ?? []),
       consul: median(values.get(consul) ?? []),
     }));

@@ -39,14 +39,13 @@ export async function measureGrowth(subject: Subject, port: number, scale: Scale
     const { tookMs, othersMs } = await firstList(agent);
     note(figure(`first list of ${count(size)} services`), subject.name, tookMs);
     note(figure('longest delay of other requests during that list'), subject.name, othersMs);
-    if (!subject.isConsul) await measureAmong(scale.growthOfOurs);
   } finally {
     await agent.stop();
   }
 }
 
 function figure(name: string): Figure {
-  return { name: `Agent: ${name}`, unit: 'ms', table: 'latency', lowerIsBetter: true };
+  return { name: `Agent: ${name}`, unit: 'ms', table: 'latency' };
 }
 
 async function firstList(agent: RunningSubject): Promise<{ readonly tookMs: number; readonly othersMs: number }> {

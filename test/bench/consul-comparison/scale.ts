@@ -26,11 +26,8 @@ export interface Scale {
   readonly services: number;
   /** The cost of one more registration is measured with each of these numbers of existing services. */
   readonly growth: readonly number[];
-  /**
-   * An additional, larger number of existing services at which the cost of a registration is measured. Only Portolan is
-   * measured at this size, because Consul would take many minutes to register so many services.
-   */
-  readonly growthOfOurs: number;
+  /** The number of registrations whose time until a DNS answer is measured. */
+  readonly registrations: number;
   /** The duration of one durable write load (s). */
   readonly writesS: number;
 }
@@ -51,7 +48,7 @@ export const complete: Scale = {
   wakes: 3,
   services: 10_000,
   growth: [1_000, 3_000],
-  growthOfOurs: 20_000,
+  registrations: 101,
   writesS: 5,
 };
 
@@ -69,6 +66,6 @@ export const quick: Scale = {
   wakes: 1,
   services: 500,
   growth: [100, 300],
-  growthOfOurs: 500,
+  registrations: 5,
   writesS: 1,
 };

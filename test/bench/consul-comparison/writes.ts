@@ -13,6 +13,8 @@ const valueBytes = 64;
 /** The number of ports reserved for one server. */
 const portsEach = 10;
 const clientCounts = [1, 32, 256];
+/** The case that the headline table shows. */
+const headline = { servers: 3, clients: 32 };
 /** Raises the default limit of 200 connections from one address. */
 const connectionLimit = '-hcl=limits = { http_max_conns_per_client = 1000 }';
 
@@ -30,12 +32,11 @@ export async function measureWrites(
     name: `${name}: memory of the leader after writes`,
     unit: 'MB',
     table: 'resources',
-    lowerIsBetter: true,
   };
   const figures = clientCounts.map((clients, at): LoadFigure => ({
-    name: `${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
+    name: `Durable writes: ${name}, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
     unit: 'writes/s',
-    table: 'writes',
+    table: servers === headline.servers && clients === headline.clients ? 'headlines' : 'writes',
     load: (leader, seconds) => httpLoad(leader, { ...load, connections: clients }, seconds),
     ...(at === clientCounts.length - 1 && { memory }),
   }));

@@ -9,17 +9,18 @@ import { parseArgs } from 'node:util';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { startEngine } from '../../helpers/engine/dockerd.ts';
 import { repository } from '../../helpers/engine/images/base-images.ts';
+import { cellsOf, type Comparison } from '../support/page.ts';
 import { publishSections } from '../support/publish.ts';
-import { printSection, progress, type Section, show } from '../support/report.ts';
+import { benchmarkPage, printSection, progress, type Section, show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { alternating, consulOrReason, portolan, RunningSubject, type Subject } from '../support/subject.ts';
-import { type CpuSample, measureCpu, msPerRun, runsPerSecond } from './cpu.ts';
+import { measureCpu, msPerRun, runsPerSecond } from './cpu.ts';
 import { checkInterval, measureDiscovery } from './discovery.ts';
 import { RunCounter } from './run-counter.ts';
 
 const { values: options } = parseArgs({ options: { quick: { type: 'boolean' }, baseline: { type: 'string' } } });
 const isQuick = options.quick === true;
-const sizes = isQuick ? [2] : [10, 100];
+const containerCount = isQuick ? 2 : 100;
 const starts = isQuick ? 1 : 11;
 const baselineRounds = isQuick ? 1 : 6;
 const windowMs = isQuick ? 3_000 : 15_000;
@@ -34,30 +35,23 @@ interface Variant {
 
 const consul = consulOrReason(repository);
 if (typeof consul === 'string') throw new Error(`Consul is unavailable: ${consul}`);
-const variants: readonly Variant[] = [
-  {
-    title: 'Portolan with the resident shell',
-    subject: portolan(bundle),
-    args: ['-registrator', '-hcl=performance { resident_check_shell = true }'],
-  },
-  { title: 'Portolan with execs', subject: portolan(bundle), args: ['-registrator'] },
-  { title: 'Consul 1.8.7', subject: consul, args: [] },
-];
+const withShell: Variant = {
+  title: 'Portolan with the resident shell',
+  subject: portolan(bundle),
+  args: ['-registrator', '-hcl=performance { resident_check_shell = true }'],
+};
+const withExecs: Variant = { title: 'Portolan with execs', subject: portolan(bundle), args: ['-registrator'] };
+const peer: Variant = { title: 'Consul 1.8.7', subject: consul, args: [] };
 
 const loadAtStart = loadavg()[0]!;
 const engine = await startEngine({ own: true });
 const counter = new RunCounter();
 
-const cellsOf = (values: readonly number[]): string[] => [
-  ...values.map((value) => show(value)),
-  (values[0]! / values.at(-1)!).toFixed(2),
-];
-
 /** Measures the variants one after another, each with a new server. */
 async function measureEach<T>(
   what: string,
+  order: readonly Variant[],
   measure: (agent: RunningSubject, subject: Subject) => Promise<T>,
-  order = variants,
 ): Promise<readonly T[]> {
   const results: T[] = [];
   for (const { title, subject, args } of order) {
@@ -88,55 +82,60 @@ async function compareWithBaseline(baseline: string): Promise<void> {
   ];
   const order = alternating(builds, baselineRounds);
   const series = { starts, registers: false, hasCheck: true };
-  const rounds = await measureEach('discovery', (agent) => measureDiscovery(engine.api, agent, series), order);
+  const rounds = await measureEach('discovery', order, (agent) => measureDiscovery(engine.api, agent, series));
   const medians = builds.map((build) => median(rounds.filter((_, index) => order[index] === build).flat()));
   printSection({
     title: 'From the start of a container to a DNS answer',
     method: `The times are medians of ${baselineRounds} alternating rounds of ${starts} starts. Each container listens at once, and has a command check as root.`,
     columns: ['Time (ms)', ...builds.map(({ title }) => title), 'Ratio'],
-    rows: [{ cells: ['Median', ...cellsOf(medians)] }],
+    rows: [{ cells: ['Median', ...medians.map((ms) => show(ms)), (medians[0]! / medians[1]!).toFixed(2)] }],
     data: rounds,
   });
 }
 
 async function compareWithConsul(): Promise<void> {
-  const discovery = await measureEach('discovery', async (agent, { isConsul: registers }) => ({
+  // The resident shell starts in the second run of a check, so it does not affect the time to the first answer.
+  const discovery = await measureEach('discovery', [withExecs, peer], async (agent, { isConsul: registers }) => ({
     unchecked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: false }),
     checked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: true }),
   }));
   const containers: string[] = [];
-  const cpu: { readonly size: number; readonly samples: readonly CpuSample[] }[] = [];
-  for (const size of sizes) {
-    while (containers.length < size) {
-      const body = { Image: 'acme/plain', HostConfig: { NetworkMode: 'none', Binds: [counter.mount] } };
-      const id = await engine.api.createNamed(`checked-${containers.length}`, body);
-      await engine.api.start(id);
-      containers.push(id);
-    }
-    cpu.push({
-      size,
-      samples: await measureEach(`${size} containers`, (agent) => measureCpu(agent, containers, counter, windowMs)),
-    });
+  while (containers.length < containerCount) {
+    const body = { Image: 'acme/plain', HostConfig: { NetworkMode: 'none', Binds: [counter.mount] } };
+    const id = await engine.api.createNamed(`checked-${containers.length}`, body);
+    await engine.api.start(id);
+    containers.push(id);
   }
+  const cpu = await measureEach('CPU time', [withShell, withExecs, peer], (agent) =>
+    measureCpu(agent, containers, counter, windowMs),
+  );
+  const [shellMs, execMs, peerMs] = cpu.map(msPerRun) as [number, number, number];
+  const compareDiscovery = (name: string, series: 'checked' | 'unchecked'): Comparison => ({
+    name: `From a container's start to a DNS answer, ${name} (ms)`,
+    portolan: median(discovery[0]![series]),
+    consul: median(discovery[1]![series]),
+  });
+  const headlines: readonly Comparison[] = [
+    compareDiscovery('without a check', 'unchecked'),
+    compareDiscovery('with a command check', 'checked'),
+    { name: 'Host: CPU time per check inside a container (ms)', portolan: execMs, consul: peerMs },
+    { name: 'Host: CPU time per check through the resident shell (ms)', portolan: shellMs, consul: peerMs },
+  ];
   const section: Section = {
     title: 'Checks inside containers',
-    method:
-      `The CPU time is that of the whole machine during ${windowMs / 1000} s of about ${runsPerSecond} runs per second, less its idle use. Each check is a shell command that appends one byte to a file in a BusyBox container. ` +
-      `The times to a DNS answer are medians of ${starts} starts, with a command check every ${checkInterval}. The benchmark registers Consul's service at the start event, and Consul delays the first run by a random part of the interval.`,
-    columns: ['Time (ms)', ...variants.map(({ title }) => title), 'Shell relative to Consul'],
-    rows: [
-      ...cpu.map(({ size, samples }) => [`CPU for one check, ${size} containers`, ...cellsOf(samples.map(msPerRun))]),
-      ['From the start to a DNS answer, with a check', ...cellsOf(discovery.map(({ checked }) => median(checked)))],
-      ['The same without a check', ...cellsOf(discovery.map(({ unchecked }) => median(unchecked)))],
-    ].map((cells) => ({ cells })),
+    method: [
+      `${containerCount} BusyBox containers each have a check, a shell command that appends one byte to a file. Together, they run about ${runsPerSecond} times per second for ${windowMs / 1000} s. The CPU time is that of the whole machine, minus its idle use. Consul has no resident shell, so both rows compare with its execs.`,
+      `The times to a DNS answer are medians of ${starts} starts, measured from Docker's start event. The benchmark registers Consul's service at that event. The command check has an interval of ${checkInterval}, and Consul delays its first run by a random part of that interval.`,
+    ].join('\n\n'),
+    columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
+    rows: headlines.map((headline) => ({ cells: cellsOf(headline) })),
     data: { cpu, discovery },
   };
   printSection(section);
   if (!isQuick) {
-    const [shell, exec, peer] = cpu.at(-1)!.samples.map((sample) => show(msPerRun(sample)));
-    const headline = `With the resident shell, a check inside one of ${sizes.at(-1)} containers costs the host ${shell} ms of CPU time. It costs ${exec} ms without, and ${peer} ms with Consul 1.8.7.`;
+    const readme = `With the resident shell, a check inside one of ${containerCount} containers costs the host ${show(shellMs)} ms of CPU time. It costs ${show(execMs)} ms without, and ${show(peerMs)} ms with Consul 1.8.7.`;
     publishSections({ report: 'container-checks', command: 'npm run bench -- container-checks', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'container-checks', headline },
+      { section, page: benchmarkPage, marker: 'container-checks', headlines, readme },
     ]);
   }
 }

@@ -1,13 +1,13 @@
 /**
  * `npm run bench -- cpu-weight [--quick]` measures what the agent's CPU weight gains in a restart, and what it costs an
  * application while the agent is flooded. It needs an idle machine, dnsperf and wrk. `--quick` uses tiny sizes and
- * publishes nothing.
+ * writes no report.
  */
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
+import { join } from 'node:path';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
-import { publishSections } from '../support/publish.ts';
-import { count, printSection, progress, type Section } from '../support/report.ts';
+import { count, describeMachine, printSection, progress, type Section, writeReport } from '../support/report.ts';
 import { floods, importClients, measureFlood } from './floods.ts';
 import { OneCoreHost } from './one-core-host.ts';
 import { measureRestart } from './restart.ts';
@@ -71,9 +71,8 @@ try {
   const section = await measure(host);
   printSection(section);
   if (!isQuick) {
-    publishSections({ report: 'cpu-weight', command: 'npm run bench -- cpu-weight', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'cpu-weight' },
-    ]);
+    const results = join(import.meta.dirname, '../results');
+    writeReport(results, 'cpu-weight', describeMachine(loadAtStart), [section], 'npm run bench -- cpu-weight');
   }
 } finally {
   await host.close();

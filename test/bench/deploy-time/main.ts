@@ -1,13 +1,12 @@
 /**
- * `npm run bench -- deploy-time [--quick] [--only portolan,script,0.5.0,compose]`: measures the time and the round trips
+ * `npm run bench -- deploy-time [--quick] [--only portolan,script,compose]`: measures the time and the round trips
  * of deployments over a slow link. `--quick` measures only the first case. With either option, no report is written.
  */
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { currentRelease, earlierRelease } from '../../engine/calls-by-name/releases.ts';
+import { currentRelease } from '../../engine/calls-by-name/releases.ts';
 import { importApp, skipReason, TwoHosts } from '../../engine/deployment/two-hosts.ts';
-import { asReleased } from '../../engine/production/workstation.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import {
   checkThresholds,
@@ -32,11 +31,9 @@ const stoppedContainers = 40;
 const titles = {
   portolan: '`portolan deploy`',
   script: '`cluster.sh deploy`',
-  '0.5.0': '`cluster.sh deploy` of 0.5.0',
   compose: '`docker compose up -d` on one host',
 };
 type Subject = keyof typeof titles;
-const peers: readonly Subject[] = ['0.5.0', 'compose'];
 
 interface Case {
   readonly title: string;
@@ -57,7 +54,7 @@ if (reason !== undefined) {
 }
 
 const loadAtStart = loadavg()[0]!;
-const [current, earlier] = [await currentRelease(), await earlierRelease('0.5.0')];
+const current = await currentRelease();
 const cluster = await TwoHosts.create();
 const hosts = [...cluster.hosts, cluster.addMachine('third')] as const;
 const plainHost = cluster.addMachine('plain');
@@ -69,7 +66,6 @@ function commandOf(subject: Subject, file: string): string {
     // The copy in PORTOLAN_TEST_BUNDLE lacks the packaged script.
     portolan: `${process.execPath} ${current.directory}/dist/portolan.js deploy ${file}`,
     script: `${current.directory}/deploy/cluster.sh deploy ${file}`,
-    '0.5.0': `env ${asReleased} ${earlier.directory}/deploy/cluster.sh deploy ${file}`,
     compose: `docker -H ssh://${plainHost.address} compose -f ${file} up -d`,
   }[subject];
 }
@@ -123,17 +119,16 @@ async function compare(measured: Case): Promise<Section> {
   progress(title);
   const results = new Map<Subject, Measurement>();
   for (const subject of subjects) results.set(subject, await measure(subject, measured));
+  const peer = results.get('compose');
   const rows = [...results].map(([subject, { seconds, roundTrips }]) => {
-    const ratios = peers
-      .map((peer) => results.get(peer))
-      .map((peer) => (peer ? `${show(seconds / peer.seconds)} / ${show(roundTrips / peer.roundTrips)}` : ''));
-    const hasTarget = roundTripsMax !== undefined && !peers.includes(subject);
+    const ratios = peer ? `${show(seconds / peer.seconds)} / ${show(roundTrips / peer.roundTrips)}` : '';
+    const hasTarget = roundTripsMax !== undefined && subject !== 'compose';
     return {
-      cells: [titles[subject], seconds.toFixed(1), String(roundTrips), ...ratios],
+      cells: [titles[subject], seconds.toFixed(1), String(roundTrips), ratios],
       ...(hasTarget ? { withinThreshold: roundTrips <= roundTripsMax } : {}),
     };
   });
-  const columns = ['Command', 'Time (s)', 'Round trips', 'Ratios to 0.5.0', 'Ratios to Compose'];
+  const columns = ['Command', 'Time (s)', 'Round trips', 'Ratios to Compose'];
   const section = { title, method, columns, rows, data: Object.fromEntries(results) };
   printSection(section);
   return section;
@@ -147,7 +142,7 @@ async function compareAll(): Promise<readonly Section[]> {
     title: `No change, ${small.size} services`,
     method: [
       `A proxy adds a round trip of ${roundTripMs} ms to each SSH connection.`,
-      "Three hosts in network namespaces run this version's agents, which also plan for the script of 0.5.0. Compose uses a fourth host.",
+      'Three hosts in network namespaces run the agents. Compose uses a fourth host.',
       'The file has `x-portolan` and `pull_policy: never`, and every second service depends on one on another host.',
       'The round trips are the longest chain of messages and replies with one host. A lack of CPU time raises that number for parallel requests.',
       'Each command runs once. The ratios are those of the time and of the round trips.',

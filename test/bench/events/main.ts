@@ -7,9 +7,10 @@ import { type Call, serve } from '../../engine/calls-by-name/checked-calls.ts';
 import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
 import { currentRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
-import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
+import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
 import { debianClient } from '../../helpers/programs/clients.ts';
-import { count, describeMachine, fillPage, machineText, markdownTable, progress } from '../support/report.ts';
+import { fillPage } from '../support/publish.ts';
+import { benchmarkPage, count, describeMachine, markdownTable, originText, progress } from '../support/report.ts';
 import { lookupCallers, measureLookups } from './lookups.ts';
 
 /** The time between two calls, which go to the name and to HAProxy in turn, in ms. */
@@ -170,10 +171,10 @@ const lookupTable = markdownTable({
 });
 const tables = `${table}\n\n${lookupTable}`;
 console.log(tables);
-const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- events');
-fillPage(join(repository, 'docs/reference/benchmarks.md'), { events: `${tables}\n\n${machine}` });
+const origin = originText(describeMachine(loadAtStart), 'npm run bench -- events');
+fillPage(benchmarkPage, { events: `${tables}\n\n${origin}` });
 const { all, failed, longest } = outcomeOf(current.calls[events.findIndex(({ name }) => name === powerLoss)]!, byName);
 const delay = longest === undefined ? '' : `, and the longest took ${longest}`;
-fillPage(join(repository, 'README.md'), {
+fillPage('README.md', {
   events: `When the host of one of three replicas lost power, ${failed} of ${all} connections failed${delay}.`,
 });

@@ -1,11 +1,11 @@
 /**
- * Compares this build with version 0.4.0 in one cluster: how soon a new container calls and is called, and how soon a host
- * works again after a power cut. `--quick` runs one round.
+ * Measures how soon a new container calls and is called, and how soon a host works again after a power cut. `--quick`
+ * runs one round.
  */
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cluster.ts';
-import { currentRelease, earlierRelease, type Release } from '../../engine/calls-by-name/releases.ts';
+import { currentRelease, type Release } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason } from '../../helpers/engine/images/base-images.ts';
 import { describeMachine, printSection, progress, type Section, show, writeReport } from '../support/report.ts';
@@ -28,13 +28,12 @@ const untilCalled = (name: string): string => `
   done
   head -1 $times`;
 
-/** The durations in ms, by row and host. */
-const samples = new Map<string, Map<Machine, number[]>>();
+/** The durations in ms, by row. */
+const samples = new Map<string, readonly number[]>();
 
-function record(row: string, host: Machine, ms: number): void {
-  if (!(ms > 0)) throw new Error(`"${row}" on ${host.name} has no valid time`);
-  const byHost = samples.get(row) ?? new Map<Machine, number[]>();
-  samples.set(row, byHost.set(host, [...(byHost.get(host) ?? []), ms]));
+function record(row: string, ms: number): void {
+  if (!(ms > 0)) throw new Error(`"${row}" has no valid time`);
+  samples.set(row, [...(samples.get(row) ?? []), ms]);
 }
 
 async function serve(host: Machine, service: string): Promise<void> {
@@ -76,14 +75,14 @@ async function measureContainers(host: Machine, peer: Machine, round: number): P
     const [start, end] = (await host.docker('run', ...options, 'busybox', 'sh', '-c', script)).split('\n');
     return 1000 * (Number(end) - Number(start));
   };
-  record('First call of a new container', host, await firstCallMs('apps'));
+  record('First call of a new container', await firstCallMs('apps'));
   await host.docker('network', 'create', 'new');
-  record('The same on a new network', host, await firstCallMs('new'));
+  record('The same on a new network', await firstCallMs('new'));
   await host.docker('network', 'rm', 'new');
 
   const service = `${host.name}-new${round}x`;
   const [calledAtMs] = await Promise.all([reachedAtMs(peer, service), serve(host, service)]);
-  record('First call to a new container', host, calledAtMs - (await startedAtMs(host, service)));
+  record('First call to a new container', calledAtMs - (await startedAtMs(host, service)));
   await host.docker('rm', '-f', service);
 }
 
@@ -95,30 +94,27 @@ async function measureReturn(cluster: ComposeCluster, host: Machine, peer: Machi
     callsAtMs = 1000 * Number(await host.docker('logs', '--tail=1', 'caller'));
     return callsAtMs > startMs;
   });
-  record('First call to a host that returns', host, calledAtMs - startMs);
-  record('First call of a host that returns', host, callsAtMs - startMs);
+  record('First call to a host that returns', calledAtMs - startMs);
+  record('First call of a host that returns', callsAtMs - startMs);
   await cluster.untilHealthy([host]);
 }
 
-async function cutPower(cluster: ComposeCluster, hosts: readonly Machine[], peer: Machine): Promise<void> {
-  await Promise.all(hosts.map((host) => host.cutPower()));
-  await cluster.until('the failure of both hosts', async () => {
+async function cutPower(cluster: ComposeCluster, host: Machine, peer: Machine): Promise<void> {
+  await host.cutPower();
+  await cluster.until(`the failure of ${host.name}`, async () => {
     const critical = await cluster.read<readonly { readonly Node: string }[]>(peer, 'health/state/critical');
-    return hosts.every(({ name }) => critical.some(({ Node }) => Node === name));
+    return critical.some(({ Node }) => Node === host.name);
   });
 }
 
-function sectionOf(hosts: readonly Machine[]): Section {
+function sectionOf(): Section {
   const describe = (times: readonly number[]): string =>
     `${show(median(times))} (${show(quantile(times, 0.25))} to ${show(quantile(times, 0.75))})`;
-  const rows = [...samples].map(([title, byHost]) => {
-    const [current = [], earlier = []] = hosts.map((host) => byHost.get(host));
-    return { cells: [title, describe(current), describe(earlier), show(median(current) / median(earlier))] };
-  });
+  const rows = [...samples].map(([title, times]) => ({ cells: [title, describe(times)] }));
   return {
     title: 'First calls',
-    method: `Two client agents of \`compose/host\` belong to one cluster with three servers, and take turns. Each call uses a short name and goes to another host. Calls that may fail are started every 50 ms. A new container's own call is timed from its first instruction, a call to it from its start, and a return after a power cut from the start of the agent's container. The table has the median and the quartiles of ${containerRounds} containers and ${bootRounds} returns.`,
-    columns: ['Delay', 'This build (ms)', '0.4.0 (ms)', 'Ratio'],
+    method: `A client agent of \`compose/host\` belongs to a cluster with three servers. Each call uses a short name and goes to another host. Calls that may fail are started every 50 ms. A new container's own call is timed from its first instruction, a call to it from its start, and a return after a power cut from the start of the agent's container. The table has the median and the quartiles of ${containerRounds} containers and ${bootRounds} returns.`,
+    columns: ['Call', 'Delay (ms)'],
     rows,
     data: rows.map(({ cells }) => cells),
   };
@@ -126,7 +122,7 @@ function sectionOf(hosts: readonly Machine[]): Section {
 
 const reason = await buildSkipReason();
 if (reason !== undefined) throw new Error(reason);
-const [current, earlier] = [await currentRelease(), await earlierRelease('0.4.0')];
+const current = await currentRelease();
 const loadAtStart = loadavg()[0]!;
 const cluster = await ComposeCluster.create([hostKinds.plain, hostKinds.plain, hostKinds.plain]);
 try {
@@ -134,18 +130,16 @@ try {
   await cluster.start(current);
   const [peer] = cluster.hosts;
   await Promise.all([serve(peer, 'db'), startCaller(peer)]);
-  const hosts = await Promise.all([startClient(cluster, 'host-d', current), startClient(cluster, 'host-e', earlier)]);
-  const inTurn = (round: number): readonly Machine[] => (round % 2 === 0 ? hosts : hosts.toReversed());
+  const host = await startClient(cluster, 'host-d', current);
   progress('starting containers');
-  for (let round = 0; round < containerRounds; round++)
-    for (const host of inTurn(round)) await measureContainers(host, peer, round);
+  for (let round = 0; round < containerRounds; round++) await measureContainers(host, peer, round);
   progress('cutting the power');
-  for (const { name } of hosts) await reachedAtMs(peer, name);
+  await reachedAtMs(peer, host.name);
   for (let round = 0; round < bootRounds; round++) {
-    await cutPower(cluster, hosts, peer);
-    for (const host of inTurn(round)) await measureReturn(cluster, host, peer);
+    await cutPower(cluster, host, peer);
+    await measureReturn(cluster, host, peer);
   }
-  const section = sectionOf(hosts);
+  const section = sectionOf();
   printSection(section);
   const results = join(import.meta.dirname, '../results');
   if (!isQuick)

@@ -8,8 +8,9 @@ import { ComposeCluster, hostKinds } from '../../engine/calls-by-name/compose-cl
 import { currentRelease } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
+import { cellsOf, type Comparison } from '../support/page.ts';
 import { publishSections } from '../support/publish.ts';
-import { printSection, progress, type Section, show } from '../support/report.ts';
+import { benchmarkPage, printSection, progress, type Section, show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { consulOrReason } from '../support/subject.ts';
 import { type Api, checkInterval, startHosts } from './hosts.ts';
@@ -20,7 +21,7 @@ const isQuick = process.argv.includes('--quick');
 const [containers, settleSeconds, seconds] = isQuick ? [2, 2, 10] : [10, 60, 300];
 const memorySamples = 5;
 
-const roleNames = { client: 'Client agent', leader: 'Leader', follower: 'Follower' } as const;
+const roleNames = { client: 'Idle client', leader: 'Idle leader', follower: 'Idle follower' } as const;
 type Role = keyof typeof roleNames;
 
 interface Cost {
@@ -64,25 +65,29 @@ function costsOf(program: 'portolan' | 'consul', roles: readonly Role[], all: re
   return { client: costOf('client'), leader: costOf('leader'), follower: costOf('follower') };
 }
 
+function comparisonsOf(role: Role, portolan: Costs, consul: Costs): readonly Comparison[] {
+  const compare = (name: string, field: keyof Cost): Comparison => ({
+    name: `${roleNames[role]}: ${name}`,
+    portolan: portolan[role][field],
+    consul: consul[role][field],
+  });
+  return [compare('CPU usage (% of a core)', 'cpuPercent'), compare('memory (MB)', 'residentMb')];
+}
+
 function sectionOf(portolan: Costs, consul: Costs, daemonsPercent: number): Section {
-  const rowOf = (role: Role): { readonly cells: readonly string[] } => {
-    const [ours, theirs] = [portolan[role], consul[role]];
-    const cpu = [ours.cpuPercent, theirs.cpuPercent, ours.cpuPercent / theirs.cpuPercent];
-    return {
-      cells: [roleNames[role], ...cpu.map((value) => value.toFixed(2)), show(ours.residentMb), show(theirs.residentMb)],
-    };
-  };
   return {
     title: 'Idle agents of compose/host',
-    method: `Three servers and one client agent run from \`compose/host\`. Consul 1.8.7 runs beside them in the same roles, without a container. Both use TLS, ACLs and gossip encryption. Each host has ${containers} containers with a cluster port, which both programs check over HTTP every ${checkInterval}, and has called the ${containers} names of another host. The measurement starts ${settleSeconds} s later and takes ${seconds} s. Portolan's CPU time includes nft, iptables and Docker's health check with runc and the containerd shim. It omits dockerd and containerd, which used ${daemonsPercent.toFixed(2)}% of a core per host for all containers. Memory is the median resident set size of the agent's process. The last row is the mean of both followers.`,
-    columns: ['Agent', 'CPU (% of a core)', "Consul's CPU", 'Ratio', 'Memory (MB)', "Consul's memory"],
-    rows: [rowOf('client'), rowOf('leader'), rowOf('follower')],
+    method: `Three servers and one client agent run from \`compose/host\`. Consul 1.8.7 runs beside them in the same roles, without a container. Both use TLS, ACLs and gossip encryption. Each host has ${containers} containers with a cluster port, which both programs check over HTTP every ${checkInterval}, and has called the ${containers} names of another host. The measurement starts ${settleSeconds} s later and takes ${seconds} s. Portolan's CPU time includes nft, iptables and Docker's health check with runc and the containerd shim. It omits dockerd and containerd, which used ${daemonsPercent.toFixed(2)}% of a core per host for all containers. Memory is the median resident set size of the agent's process. The follower's figures combine both followers.`,
+    columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
+    rows: (['client', 'leader', 'follower'] as const)
+      .flatMap((role) => comparisonsOf(role, portolan, consul))
+      .map((comparison) => ({ cells: cellsOf(comparison) })),
     data: { portolan, consul, daemonsPercent },
   };
 }
 
-function headlineOf({ client }: Costs): string {
-  return `With ${containers} containers on its host, a client agent needs ${show(client.residentMb)} MB of memory.`;
+function readmeOf({ client }: Costs, consul: Costs): string {
+  return `With ${containers} containers on its host, an idle client agent needs ${show(client.residentMb)} MB of memory. Consul 1.8.7 needs ${show(consul.client.residentMb)} MB.`;
 }
 
 const reason = await buildSkipReason();
@@ -106,8 +111,9 @@ try {
   const section = sectionOf(...costs, mean(readings.map((ofHost) => cpuPercentOf(ofHost, (at) => at.daemonsCpuMs))));
   printSection(section);
   if (!isQuick) {
+    const headlines = comparisonsOf('client', ...costs);
     publishSections({ report: 'idle-host', command: 'npm run bench -- host', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'idle', headline: headlineOf(costs[0]) },
+      { section, page: benchmarkPage, marker: 'idle', headlines, readme: readmeOf(...costs) },
     ]);
   }
 } finally {

@@ -1,9 +1,8 @@
 /**
  * `npm run bench -- lookups` compares the cost of varied lookups in a changing catalog with that of the previous release
  * and of Consul. It fails if a row is a fifth worse than in the previous release.
- * - `--against release` runs only the first comparison. It takes about six minutes and updates results/lookups-release.md.
- * - `--against consul` runs only the second. It takes about ten minutes and updates results/lookups.md and the
- *   benchmark page.
+ * - `--against release` runs only the first comparison. It takes about six minutes and updates no file.
+ * - `--against consul` runs only the second. It takes about ten minutes and updates the benchmark page.
  * - `--quick` runs one short round of each row and updates no file.
  * - `--only ROW,ROW` selects rows by their names in rows.ts and updates no file.
  * - `--node PATH` runs the agent with another Node.js binary.
@@ -18,7 +17,7 @@ import {
   checkThresholds,
   describeMachine,
   type Machine,
-  machineText,
+  originText,
   printSection,
   progress,
   writeReport,
@@ -31,7 +30,7 @@ import { regressionSection } from './regression.ts';
 import { Results, rowNames } from './rows.ts';
 import { complete, type Program, quick, regression, type Settings } from './settings.ts';
 
-const command = 'npm run bench -- lookups';
+const command = 'npm run bench -- lookups --against consul';
 /** The published figures apply to the recommended version of Node.js. */
 const publishedNodeMajor = 24;
 
@@ -55,7 +54,7 @@ const wanted = values.only?.flatMap((names) => names.split(',')) ?? rowNames;
 const unknown = wanted.find((name) => !rowNames.some((row) => row === name));
 if (unknown !== undefined) fail(`unknown row "${unknown}"; expected one of ${rowNames.join(', ')}`);
 const node = execFileSync(values.node, ['--version'], { encoding: 'utf8' }).trim();
-const isPublished = values.only === undefined && !values.quick;
+const isPublished = values.only === undefined && !values.quick && values.against !== 'release';
 if (isPublished && !node.startsWith(`v${publishedNodeMajor}.`)) {
   fail(`the published figures need Node.js ${publishedNodeMajor}, not ${node}; use --node PATH, --quick or --only ROW`);
 }
@@ -78,13 +77,9 @@ if (values.against !== 'consul') {
   const previous = portolan(join(await earlierCheckout(previousVersion), 'dist/portolan.js'), values.node);
   const programs: Program[] = [current, { contestant: 'Previous release', subject: previous }];
   const scale = values.quick ? quick : regression;
-  const { results, machine } = await measure({ programs, consul, scale, isSimultaneous: true, excludesChanges: false });
+  const { results } = await measure({ programs, consul, scale, isSimultaneous: true, excludesChanges: false });
   const section = regressionSection(results, previousVersion, scale);
   printSection(section);
-  if (isPublished) {
-    writeReport(reports, 'lookups-release', machine, [section], `${command} --against release`);
-    progress('updated test/bench/results/lookups-release.md');
-  }
   // The regression threshold is not checked in a quick run, because it ends before the agents have warmed up.
   if (!values.quick) checkThresholds([section]);
 }
@@ -101,7 +96,6 @@ if (values.against !== 'release') {
   printSection(section);
   if (isPublished) {
     writeReport(reports, 'lookups', machine, [section], command);
-    publishLookups(root, results, machineText(machine, command));
-    progress('updated docs/reference/benchmarks.md and test/bench/results/lookups.md');
+    publishLookups(results, section.method, originText(machine, command));
   }
 }

@@ -1,13 +1,14 @@
-/** Builds the report of the lookup benchmark, and writes its ratios into the benchmark page. */
-import { join } from 'node:path';
-import { count, fillPage, markdownTable, type Section } from '../support/report.ts';
+/** Builds the report of the lookup benchmark, and writes its results into the benchmark page. */
+import { fillPage } from '../support/publish.ts';
+import { benchmarkPage, count, markdownTable, type Section } from '../support/report.ts';
+import { median } from '../support/stats.ts';
 import { changesPerSecond, instancesPerService, nodeCount, registrationShare, serviceCount } from './catalog.ts';
 import { checkCount, checkIntervalS } from './checks.ts';
 import { dnsQueriesPerSecond } from './dns-workload.ts';
 import { httpRequestsPerSecond } from './http-workload.ts';
 import { staleMsMax } from './load.ts';
 import { memorySampleMs } from './lookups.ts';
-import { contestants, type Results, type RowName, rows, showRounds } from './rows.ts';
+import { type Contestant, contestants, type Results, type RowName, rows, showRounds } from './rows.ts';
 import type { Scale } from './settings.ts';
 
 function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
@@ -23,14 +24,15 @@ function methodOf({ rounds, roundMs, warmUpMs, cacheFillMs }: Scale): string {
       'agent has its own Consul server and is measured without a pause, because its watches depend on a steady load. An ' +
       `agent with a cache first receives DNS queries for ${cacheFillMs / 1000} s. Lookups cost more until the cache is ` +
       'filled, and if the load is intermittent. The rounds of the leaders alternate. ' +
-      "A server's figure excludes the CPU time that the changes alone cost. Consul with " +
-      'cache has `dns_config.use_cache` on and receives HTTP requests with `?cached`. For the health checks, both agents ' +
+      "A server's figure excludes the CPU time that the changes alone cost. " +
+      'For the health checks, both agents ' +
       `run ${count(checkCount)} checks every ${checkIntervalS} s at the same time, and a round is one interval. Memory is ` +
       `the median resident set size during further queries, sampled every ${memorySampleMs} ms.`,
   ].join('\n\n');
 }
 
 const showRatio = (ratio: number): string => (Number.isFinite(ratio) ? ratio.toFixed(2) : '');
+const nameOf = (row: RowName): string => `${rows[row].label} (${rows[row].unit})`;
 const ratiosOf = (results: Results, row: RowName): string[] => [
   showRatio(results.ratio(row, 'Consul')),
   showRatio(results.ratio(row, 'Consul with cache')),
@@ -42,25 +44,40 @@ export function sectionOf(results: Results, scale: Scale): Section {
     method: methodOf(scale),
     columns: ['Benchmark', ...contestants, 'Ratio', 'Ratio with cache'],
     rows: results.selected.map((row) => {
-      const { label, unit } = rows[row];
       const values = contestants.map((contestant) => showRounds(results.roundsOf(row, contestant)));
-      return { cells: [`${label} (${unit})`, ...values, ...ratiosOf(results, row)] };
+      return { cells: [nameOf(row), ...values, ...ratiosOf(results, row)] };
     }),
     data: results.values,
   };
 }
 
-/** @param machine the sentences that describe the hardware. */
-export function publishLookups(root: string, results: Results, machine: string): void {
-  const columns = ['Relative to Consul', 'Relative to Consul with cache'];
-  const table = markdownTable({
-    columns: ['CPU time or memory', ...columns],
-    rows: results.selected.map((row) => ({
-      cells: [rows[row].label, ...ratiosOf(results, row)],
-    })),
-  });
-  const link = 'The [report](../../test/bench/results/lookups.md) has the method and the absolute values.';
-  fillPage(join(root, 'docs/reference/benchmarks.md'), {
-    lookups: `${table}\n\n${machine} ${link}`,
-  });
+/** @param origin the sentences that describe the run. */
+export function publishLookups(results: Results, method: string, origin: string): void {
+  /** The last of the contestants is the one to which the ratio refers. */
+  const tableOf = (selected: readonly RowName[], shown: readonly Contestant[]): string =>
+    markdownTable({
+      columns: ['Benchmark', ...shown, 'Ratio'],
+      rows: selected.map((row) => ({
+        cells: [
+          nameOf(row),
+          ...shown.map((contestant) => showRounds(results.roundsOf(row, contestant))),
+          showRatio(results.ratio(row, shown.at(-1)!)),
+        ],
+      })),
+    });
+  const headlines = results.selected
+    .filter((row) => rows[row].isHeadline)
+    .map((row) => ({
+      name: nameOf(row),
+      portolan: median(results.roundsOf(row, 'Portolan')),
+      consul: median(results.roundsOf(row, 'Consul')),
+    }));
+  const others = results.selected.filter((row) => !rows[row].isHeadline);
+  const cached = results.selected.filter((row) => results.roundsOf(row, 'Consul with cache').length > 0);
+  const parts = {
+    lookups: tableOf(others, ['Portolan', 'Consul']),
+    'lookups-with-cache': tableOf(cached, ['Consul with cache']),
+    'lookups-method': `${method}\n\n${origin}`,
+  };
+  fillPage(benchmarkPage, parts, headlines);
 }

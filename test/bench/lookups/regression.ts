@@ -19,7 +19,7 @@ export function regressionSection(results: Results, previousVersion: string, { r
   return {
     title: `Lookups beside version ${previousVersion}`,
     method:
-      'The catalog and the requests are those of the [comparison with Consul](lookups.md). Both releases run at the same ' +
+      'The catalog and the requests are those of the comparison with Consul. Both releases run at the same ' +
       "time, and each receives lookups at half the rate. A server's figure includes the CPU time of the catalog changes. " +
       `A ratio of CPU times is the median of the ratios in ${rounds} rounds of ${roundMs / 1000} s, or of one check interval. ` +
       `Memory is the median of samples of the resident set size. The benchmark fails if a ratio is ${regressionRatio} or more.`,

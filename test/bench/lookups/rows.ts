@@ -5,36 +5,23 @@ import { median } from '../support/stats.ts';
 export interface RowSpec {
   readonly label: string;
   readonly unit: 'µs' | 'MB';
+  /** Whether the headline table of the benchmark page shows the row. */
+  readonly isHeadline?: true;
 }
 
 const table = {
-  dns: { label: 'Client: DNS query', unit: 'µs' },
-  'dns-server': {
-    label: 'Its server, per DNS query to the client',
-    unit: 'µs',
-  },
-  'dns-search': { label: 'Client: DNS query, half of them search-domain misses', unit: 'µs' },
-  'dns-cookie': { label: 'Client: DNS query with a cookie and mixed case', unit: 'µs' },
-  'http-stale': {
-    label: 'Client: HTTP query with `?stale`',
-    unit: 'µs',
-  },
-  'http-connect': { label: 'Client: HTTP query with `?stale` on a new connection', unit: 'µs' },
-  'http-default': {
-    label: 'Client: HTTP query with default consistency',
-    unit: 'µs',
-  },
-  'leader-dns': { label: 'Leader: DNS query with a cookie and mixed case', unit: 'µs' },
-  'leader-http': { label: 'Leader: HTTP query with default consistency', unit: 'µs' },
-  checks: { label: 'Client: HTTP health check', unit: 'µs' },
-  memory: {
-    label: 'Client: memory after DNS queries for 50 names',
-    unit: 'MB',
-  },
-  'memory-all': {
-    label: 'Client: memory after DNS queries for 1,000 names',
-    unit: 'MB',
-  },
+  dns: { label: 'Client: CPU time per DNS query', unit: 'µs', isHeadline: true },
+  'dns-server': { label: 'Server: CPU time per DNS query to its client', unit: 'µs' },
+  'dns-search': { label: 'Client: CPU time per DNS query, half of them search-domain misses', unit: 'µs' },
+  'dns-cookie': { label: 'Client: CPU time per DNS query with a cookie and mixed case', unit: 'µs' },
+  'http-stale': { label: 'Client: CPU time per HTTP query with `?stale`', unit: 'µs' },
+  'http-connect': { label: 'Client: CPU time per HTTP query with `?stale` on a new connection', unit: 'µs' },
+  'http-default': { label: 'Client: CPU time per HTTP query with default consistency', unit: 'µs', isHeadline: true },
+  'leader-dns': { label: 'Leader: CPU time per DNS query with a cookie and mixed case', unit: 'µs' },
+  'leader-http': { label: 'Leader: CPU time per HTTP query with default consistency', unit: 'µs' },
+  checks: { label: 'Client: CPU time per HTTP health check', unit: 'µs', isHeadline: true },
+  memory: { label: 'Client: memory after DNS queries for 50 names', unit: 'MB' },
+  'memory-all': { label: 'Client: memory after DNS queries for 1,000 names', unit: 'MB', isHeadline: true },
 } satisfies Record<string, RowSpec>;
 
 export type RowName = keyof typeof table;

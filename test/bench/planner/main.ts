@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- planner [--quick]` measures how the planner's CPU time grows with an application, beside that of the
- * previous release. It needs neither Docker nor root. `--quick` only doubles each size, and publishes nothing.
+ * `npm run bench -- planner [--quick]` measures how the planner's CPU time grows with an application.
+ * It needs neither Docker nor root. `--quick` only doubles each size, and publishes nothing.
  */
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -13,9 +13,8 @@ import {
   type Size,
   variableCount,
 } from '../../helpers/deployment-model/sized-application.ts';
-import { previousVersion } from '../../helpers/releases.ts';
 import { publishSections } from '../support/publish.ts';
-import { checkThresholds, printSection, progress, type Section, show } from '../support/report.ts';
+import { benchmarkPage, checkThresholds, printSection, progress, type Section, show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 
 const { values: options } = parseArgs({ options: { quick: { type: 'boolean', default: false } } });
@@ -58,34 +57,30 @@ function measure(size: Size, programs: Programs): number {
 }
 
 const loadAtStart = loadavg()[0]!;
-const [current, previous] = [await loadPrograms('checkout', parse), await loadPrograms(previousVersion, parse)];
+const programs = await loadPrograms('checkout', parse);
 const results = sizes.map((size) => {
   progress(titleOf(size));
-  return { size, currentMs: measure(size, current), previousMs: measure(size, previous) };
+  return { size, medianMs: measure(size, programs) };
 });
 const section: Section = {
   title: 'Planning a deployment',
   method: [
-    'The time is that of all rounds of the planner for a first deployment and for a release of every service, on simulated hosts and without the start of Node.js.',
+    'The planner plans a first deployment and then a release of every service, on simulated hosts. The CPU time covers all its rounds, but not the start of Node.js.',
     `Each service has ${variableCount} variables and up to ${dependenciesMax} dependencies. One in ${servicesPerDatabase} is a database with a single container.`,
-    `After a run that is not measured, a case is repeated for at least ${sampleMs / 1000} s, and the median counts.`,
+    `After a run that is not measured, a case is repeated for at least ${sampleMs / 1000} s, and the table shows the median.`,
     `Growth is the ratio to the first row, so ${factor} is linear.`,
   ].join(' '),
-  columns: ['Application', 'CPU time (ms)', 'Growth', `Growth in ${previousVersion}`, `Relative to ${previousVersion}`],
-  rows: results.map(({ size, currentMs, previousMs }) => {
-    const growth = currentMs / results[0]!.currentMs;
-    const figures = [currentMs, growth, previousMs / results[0]!.previousMs, currentMs / previousMs];
-    return {
-      cells: [titleOf(size), ...figures.map((each) => show(each))],
-      withinThreshold: growth <= factor * tolerance,
-    };
+  columns: ['Application', 'CPU time (ms)', 'Growth'],
+  rows: results.map(({ size, medianMs }) => {
+    const growth = medianMs / results[0]!.medianMs;
+    return { cells: [titleOf(size), show(medianMs), show(growth)], withinThreshold: growth <= factor * tolerance };
   }),
   data: results,
 };
 printSection(section);
 if (!options.quick) {
   publishSections({ report: 'planner', command: 'npm run bench -- planner', loadAtStart }, [
-    { section, page: 'docs/reference/benchmarks.md', marker: 'planner' },
+    { section, page: benchmarkPage, marker: 'planner' },
   ]);
   checkThresholds([section]);
 }

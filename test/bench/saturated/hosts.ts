@@ -31,8 +31,7 @@ export const resolverOf = (program: Program, host: Machine): string =>
   program === 'portolan' ? '172.17.0.1' : host.address;
 
 interface Options {
-  readonly current: Release;
-  readonly previous: Release;
+  readonly release: Release;
   /** The hosts whose agents are restarted and upgraded. */
   readonly measuredHosts: readonly Machine[];
   readonly consulProgram: string;
@@ -41,10 +40,9 @@ interface Options {
 
 export interface Hosts {
   readonly cluster: ComposeCluster;
-  readonly releases: Pick<Options, 'current' | 'previous'>;
+  readonly release: Release;
   readonly apis: Readonly<Record<Program, Api>>;
   readonly callers: ReadonlyMap<Machine, Readonly<Record<Program, Callers>>>;
-  untilHealthy(): Promise<void>;
   /** Runs the busy containers during a measurement. It first waits until both clusters are healthy. */
   whileSaturated<T>(measure: () => Promise<T>): Promise<T>;
 }
@@ -115,9 +113,9 @@ async function untilHealthy(cluster: ComposeCluster, apis: Hosts['apis']): Promi
 }
 
 export async function startHosts(cluster: ComposeCluster, cgroups: Cgroups, options: Options): Promise<Hosts> {
-  const { current, previous, measuredHosts, consulProgram, busyContainers } = options;
+  const { release, measuredHosts, consulProgram, busyContainers } = options;
   const joins = cluster.hosts.map(({ address }) => `-retry-join=${address}`);
-  await cluster.runCli(current, 'cluster', 'init', ...joins, 'secrets');
+  await cluster.runCli(release, 'cluster', 'init', ...joins, 'secrets');
   const consul = await ConsulCluster.create(consulProgram, cluster);
   const directory = join(cluster.directory, 'lookup');
   mkdirSync(directory);
@@ -126,16 +124,15 @@ export async function startHosts(cluster: ComposeCluster, cgroups: Cgroups, opti
   const busyLoops: Loop[] = [];
   const callers = new Map<Machine, Record<Program, Callers>>();
   const startHost = async (host: Machine, index: number): Promise<void> => {
-    const isMeasured = measuredHosts.includes(host);
-    await cluster.boot(host, current, ...(isMeasured ? [previous] : []));
+    await cluster.boot(host, release);
     await cgroups.moveDaemons(host);
     await importPrograms(host, 'consul', { programs: [consulProgram] });
-    await startPortolan(cluster, host, current);
+    await startPortolan(cluster, host, release);
     await startConsul(cluster, host, [consul.configOf(host), { services: await startServices(host) }]);
     for (let at = index; at < busyContainers; at += cluster.hosts.length) {
       busyLoops.push(await Loop.create(cgroups, host, ['--network=none', 'busybox'], 'while :; do :; done'));
     }
-    if (!isMeasured) return;
+    if (!measuredHosts.includes(host)) return;
     await host.docker('network', 'create', composeNetwork);
     const callersOf = (program: Program): Promise<Callers> =>
       createCallers(cgroups, host, { directory, resolver: resolverOf(program, host), name: lookedUpName });
@@ -149,6 +146,5 @@ export async function startHosts(cluster: ComposeCluster, cgroups: Cgroups, opti
     cgroups.setMeasuring(true);
     return Loop.runDuring(busyLoops, measure).finally(() => cgroups.setMeasuring(false));
   };
-  const releases = { current: { ...current, image: currentImage }, previous };
-  return { cluster, releases, apis, callers, untilHealthy: () => untilHealthy(cluster, apis), whileSaturated };
+  return { cluster, release: { ...release, image: currentImage }, apis, callers, whileSaturated };
 }

@@ -1,16 +1,16 @@
 /**
  * `npm run bench -- saturated` compares Portolan with Consul on hosts whose containers use all CPU time. It needs cgroup v1.
- * - `--quick` restarts the agents of only one host, measures for a shorter time, and publishes nothing.
- * - `--cpus LIST` confines the hosts to these cores, such as `1` or `0-3`, and publishes nothing.
+ * - `--quick` restarts the agents of only one host, measures for a shorter time, and writes no report.
+ * - `--cpus LIST` confines the hosts to these cores, such as `1` or `0-3`, and writes no report.
  */
 import { availableParallelism, loadavg } from 'node:os';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ComposeCluster } from '../../engine/calls-by-name/compose-cluster.ts';
-import { currentRelease, earlierRelease } from '../../engine/calls-by-name/releases.ts';
+import { currentRelease } from '../../engine/calls-by-name/releases.ts';
 import type { Machine } from '../../engine/production/machine.ts';
 import { buildSkipReason, repository } from '../../helpers/engine/images/base-images.ts';
-import { publishSections } from '../support/publish.ts';
-import { printSection, progress } from '../support/report.ts';
+import { describeMachine, printSection, progress, writeReport } from '../support/report.ts';
 import { consulOrReason } from '../support/subject.ts';
 import { Cgroups } from './cgroups.ts';
 import { startHosts } from './hosts.ts';
@@ -20,9 +20,8 @@ import {
   measureRestart,
   measureStability,
   measureUpgrade,
-  measureUpgradeFromPrevious,
 } from './measurements.ts';
-import { sectionOf, unweightedVersion } from './table.ts';
+import { sectionOf } from './table.ts';
 
 const { values: options } = parseArgs({ options: { quick: { type: 'boolean' }, cpus: { type: 'string' } } });
 const [hostCount, starts, stableSeconds] = options.quick ? [1, 3, 10] : [3, 11, 60];
@@ -33,7 +32,7 @@ if (reason !== undefined) throw new Error(reason);
 const peer = consulOrReason(repository);
 if (typeof peer === 'string') throw new Error(`Consul is unavailable: ${peer}`);
 const loadAtStart = loadavg()[0]!;
-const releases = { current: await currentRelease(), previous: await earlierRelease(unweightedVersion) };
+const release = await currentRelease();
 
 const cgroups = new Cgroups(options.cpus);
 const cores = availableParallelism();
@@ -44,7 +43,7 @@ try {
   progress('starting the clusters');
   const measuredHosts = cluster.hosts.slice(0, hostCount);
   const consulProgram = peer.command[0]!;
-  const hosts = await startHosts(cluster, cgroups, { ...releases, measuredHosts, consulProgram, busyContainers });
+  const hosts = await startHosts(cluster, cgroups, { release, measuredHosts, consulProgram, busyContainers });
   const onEachHost = async (
     what: string,
     measure: (host: Machine) => Promise<Interruption>,
@@ -57,13 +56,10 @@ try {
     return results;
   };
 
-  const firstUpgrades = await onEachHost(`upgrade from ${unweightedVersion}`, (host) =>
-    measureUpgradeFromPrevious(hosts, host),
-  );
-  const slowDockerUpgrades = await onEachHost('the same with the default weight for Docker', (host) =>
-    cgroups.withDefaultDaemonWeight(host, () => measureUpgradeFromPrevious(hosts, host)),
-  );
   const upgrades = await onEachHost('upgrade', (host) => measureUpgrade(hosts, host));
+  const slowDockerUpgrades = await onEachHost('the same with the default weight for Docker', (host) =>
+    cgroups.withDefaultDaemonWeight(host, () => measureUpgrade(hosts, host)),
+  );
   const restarts = {
     portolan: await onEachHost('restart of Portolan', (host) => measureRestart(hosts, 'portolan', host)),
     consul: await onEachHost('restart of Consul', (host) => measureRestart(hosts, 'consul', host)),
@@ -73,13 +69,12 @@ try {
   progress('starting containers');
   const discovery = await measureDiscovery(hosts, starts);
 
-  const results = { firstUpgrades, slowDockerUpgrades, upgrades, restarts, stability, discovery };
+  const results = { slowDockerUpgrades, upgrades, restarts, stability, discovery };
   const section = sectionOf(results, { cores, busyContainers, stableSeconds, hosts: cluster.hosts.length });
   printSection(section);
   if (!options.quick && options.cpus === undefined) {
-    publishSections({ report: 'saturated-host', command: 'npm run bench -- saturated', loadAtStart }, [
-      { section, page: 'docs/reference/benchmarks.md', marker: 'saturated' },
-    ]);
+    const reports = join(import.meta.dirname, '../results');
+    writeReport(reports, 'saturated-host', describeMachine(loadAtStart), [section], 'npm run bench -- saturated');
   }
 } finally {
   await cluster.close();

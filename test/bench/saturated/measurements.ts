@@ -1,5 +1,4 @@
 /** The measurements on the saturated hosts. */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Release } from '../../engine/calls-by-name/releases.ts';
@@ -67,9 +66,7 @@ export const measureRestart = (hosts: Hosts, program: Program, host: Machine): P
 
 /** Copies the image and the files of a release as `portolan host upgrade` does, and returns the script that it then runs. */
 async function stage(host: Machine, { image, directory }: Release): Promise<string> {
-  // Up to version 0.8.0, the script is directly in deploy/.
-  const scripts = ['deploy/remote', 'deploy'].map((folder) => join(directory, folder, 'replace-agent.sh'));
-  const files = [join(directory, 'compose/host/compose.yaml'), scripts.find(existsSync)!];
+  const files = ['compose/host/compose.yaml', 'deploy/remote/replace-agent.sh'].map((file) => join(directory, file));
   await host.sh(
     `docker tag ${image} portolan:next; cd agent; mkdir next; cp "$@" cluster.secret next; touch next/.env`,
     ...files,
@@ -79,14 +76,7 @@ async function stage(host: Machine, { image, directory }: Release): Promise<stri
 
 /** Replaces the running agent with this checkout's. */
 export async function measureUpgrade(hosts: Hosts, host: Machine): Promise<Interruption> {
-  return measureInterruption(hosts, 'portolan', host, await stage(host, hosts.releases.current));
-}
-
-/** Installs the previous release while the host is idle, and measures the upgrade from it. */
-export async function measureUpgradeFromPrevious(hosts: Hosts, host: Machine): Promise<Interruption> {
-  await hosts.untilHealthy();
-  await host.sh(await stage(host, hosts.releases.previous));
-  return measureUpgrade(hosts, host);
+  return measureInterruption(hosts, 'portolan', host, await stage(host, hosts.release));
 }
 
 export function measureDiscovery(hosts: Hosts, starts: number): Promise<readonly Discovery[]> {

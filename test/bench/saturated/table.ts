@@ -7,11 +7,7 @@ import type { Discovery } from './discovery-process.ts';
 import { type Program, programs, services } from './hosts.ts';
 import type { Interruption, Stability } from './measurements.ts';
 
-/** The last release whose container has no CPU weight. */
-export const unweightedVersion = '0.7.0';
-
 interface Results {
-  readonly firstUpgrades: readonly Interruption[];
   readonly slowDockerUpgrades: readonly Interruption[];
   readonly upgrades: readonly Interruption[];
   readonly restarts: Readonly<Record<Program, readonly Interruption[]>>;
@@ -53,26 +49,25 @@ function methodOf({ cores, busyContainers, stableSeconds }: Setup, starts: numbe
   const { http, command } = services;
   return [
     `Three hosts each run a server from \`compose/host\` with its CPU weight, and a Consul 1.8.7 server in a container without a CPU weight. Both use TLS, ACLs and gossip encryption. The hosts share ${cores} cores with ${busyContainers} containers that run an endless loop. As under systemd, every container, dockerd and containerd (with its shims and runc) are sibling cgroups, and a user's commands run in another slice. The two daemons have ${daemonWeight} times the weight of an ordinary container, except in the last three rows, where they have the same. The kernel uses cgroup v1.`,
-    `The agents are restarted with \`docker restart\`, and upgraded with the script of \`portolan host upgrade\`, on one host at a time. The container of ${unweightedVersion} has no CPU weight. On the agent's host, one container on the default bridge and one on a Compose network each look up a service every ${lookupIntervalMs} ms, with glibc and its default options. Another program sends a query every 50 ms to measure the time without an answer.`,
+    `The agents are restarted with \`docker restart\`, and upgraded with the script of \`portolan host upgrade\`, on one host at a time. On the agent's host, one container on the default bridge and one on a Compose network each look up a service every ${lookupIntervalMs} ms, with glibc and its default options. Another program sends a query every 50 ms to measure the time without an answer.`,
     `The time to a DNS answer is the median of ${starts} starts without a check, from Docker's start event. The benchmark registers Consul's service at that event. False results, false failures and elections are counted during ${stableSeconds} s in which nothing fails. Each host has ${http.containers} containers with an HTTP check every ${http.interval} and ${command.containers} with a command check every ${command.interval}, with the default timeouts.`,
   ].join('\n\n');
 }
 
 export function sectionOf(results: Results, setup: Setup): Section {
-  const { firstUpgrades, slowDockerUpgrades, upgrades, restarts, stability, discovery } = results;
+  const { slowDockerUpgrades, upgrades, restarts, stability, discovery } = results;
   const row = (title: string, cell: (program: Program) => string): string[] => [title, ...programs.map(cell)];
   const checksRow = (title: string, kind: keyof typeof services): string[] =>
     row(title, (program) => share(stability[program].failedChecks[kind], setup.hosts * services[kind].containers));
   const rows = [
     ...interruptionRows('Restart', restarts.portolan, restarts.consul),
     ...interruptionRows('Upgrade', upgrades),
-    ...interruptionRows(`Upgrade from ${unweightedVersion}`, firstUpgrades),
     row("From a container's start to a DNS answer (ms)", (program) => show(median(discovery.map((at) => at[program])))),
     checksRow('HTTP checks with a false result', 'http'),
     checksRow('Command checks with a false result', 'command'),
     row('False failures of a node', (program) => count(stability[program].failures)),
     row('Elections', (program) => count(stability[program].elections)),
-    ...interruptionRows(`Upgrade from ${unweightedVersion} with Docker's default weight`, slowDockerUpgrades),
+    ...interruptionRows("Upgrade with Docker's default weight", slowDockerUpgrades),
   ];
   return {
     title: 'Hosts whose containers use all CPU time',

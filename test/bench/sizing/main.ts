@@ -5,7 +5,8 @@ import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { type HttpTarget, restoreSnapshot, saveSnapshot, writeKeys } from '../../helpers/agents/bulk-keys.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
-import { count, describeMachine, fillPage, machineText, markdownTable, progress, show } from '../support/report.ts';
+import { fillPage } from '../support/publish.ts';
+import { count, describeMachine, markdownTable, originText, progress, show } from '../support/report.ts';
 
 const instancesPerNode = 25;
 const instancesPerService = 10;
@@ -88,7 +89,5 @@ const columns = [
   'Restart (s)',
   'Restore (s)',
 ];
-const machine = machineText(describeMachine(loadAtStart), 'npm run bench -- sizing');
-fillPage(join(import.meta.dirname, '../../../docs/operations/sizing.md'), {
-  sizes: `${markdownTable({ columns, rows })}\n\n${machine}`,
-});
+const origin = originText(describeMachine(loadAtStart), 'npm run bench -- sizing');
+fillPage('docs/operations/sizing.md', { sizes: `${markdownTable({ columns, rows })}\n\n${origin}` });

@@ -1,14 +1,8 @@
-/** Writes a benchmark's report, and copies its tables into the manual and its headline into the README. */
+/** Writes a benchmark's report, and copies its results into the manual and the README. */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import {
-  describeMachine,
-  fillPage,
-  machineText,
-  markdownTable,
-  progress,
-  type Section,
-  writeReport,
-} from './report.ts';
+import { type Comparison, withHeadlines, withParts } from './page.ts';
+import { describeMachine, markdownTable, originText, progress, type Section, writeReport } from './report.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 
@@ -24,20 +18,33 @@ interface Placement {
   /** The path of the page in the project, and the name in its `<!-- measured: NAME -->`. */
   readonly page: string;
   readonly marker: string;
+  /** The figures for the headline table. The section's own table omits them. */
+  readonly headlines?: readonly Comparison[];
   /** The text for the same marker in the README. */
-  readonly headline?: string;
+  readonly readme?: string;
+}
+
+/** @param page the path of the page in the project. */
+export function fillPage(
+  page: string,
+  parts: Readonly<Record<string, string>>,
+  headlines: readonly Comparison[] = [],
+): void {
+  const path = join(root, page);
+  writeFileSync(path, withHeadlines(withParts(readFileSync(path, 'utf8'), parts), headlines));
+  progress(`updated ${page}`);
 }
 
 export function publishSections({ report, command, loadAtStart }: Run, placements: readonly Placement[]): void {
   const machine = describeMachine(loadAtStart);
   const sections = placements.map(({ section }) => section);
   writeReport(join(root, 'test/bench/results'), report, machine, sections, command);
-  for (const [index, { section, page, marker, headline }] of placements.entries()) {
-    // Consecutive sections of one page share the description of the machine.
-    const origin = placements[index + 1]?.page === page ? [] : [machineText(machine, command)];
-    const text = [markdownTable(section), section.method, ...origin].join('\n\n');
-    fillPage(join(root, page), { [marker]: text });
-    if (headline !== undefined) fillPage(join(root, 'README.md'), { [marker]: headline });
-    progress(`updated ${page}${headline === undefined ? '' : ' and README.md'}`);
+  for (const [index, { section, page, marker, headlines = [], readme }] of placements.entries()) {
+    const rows = section.rows.filter(({ cells }) => !headlines.some(({ name }) => name === cells[0]));
+    const table = rows.length === 0 ? [] : [markdownTable({ ...section, rows })];
+    // Consecutive sections of one page share the description of the run.
+    const origin = placements[index + 1]?.page === page ? [] : [originText(machine, command)];
+    fillPage(page, { [marker]: [...table, section.method, ...origin].join('\n\n') }, headlines);
+    if (readme !== undefined) fillPage('README.md', { [marker]: readme });
   }
 }

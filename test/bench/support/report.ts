@@ -7,7 +7,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { bundle } from '../../helpers/agents/bundle.ts';
-import { barChart, type BarChart } from './chart.ts';
+
+/** The path of the benchmark page in the project. */
+export const benchmarkPage = 'docs/reference/benchmarks.md';
 
 export interface Row {
   readonly cells: readonly string[];
@@ -24,8 +26,6 @@ export interface Section {
   readonly method: string;
   readonly columns: readonly string[];
   readonly rows: readonly Row[];
-  /** The same results as a bar chart. */
-  readonly bars?: BarChart;
   /** Image files in the report's folder. */
   readonly images?: readonly { readonly file: string; readonly title: string }[];
   /** The raw measurements from which the table was built. */
@@ -34,7 +34,8 @@ export interface Section {
 
 export interface Machine {
   readonly date: string;
-  /** The commit from which the measured agent was built. */
+  /** The version of the measured agent, and the commit from which it was built. */
+  readonly version: string;
   readonly revision: string;
   readonly cpu: string;
   readonly cores: number;
@@ -47,11 +48,11 @@ export interface Machine {
 }
 
 export function describeMachine(loadAtStart: number): Machine {
+  const build = execFileSync(process.execPath, [bundle, 'version'], { encoding: 'utf8' });
   return {
     date: new Date().toISOString().slice(0, 10),
-    revision:
-      /^Revision (.+)$/m.exec(execFileSync(process.execPath, [bundle, 'version'], { encoding: 'utf8' }))?.[1] ??
-      'unknown',
+    version: /^Portolan v(\S+)/m.exec(build)?.[1] ?? 'unknown',
+    revision: /^Revision (.+)$/m.exec(build)?.[1] ?? 'unknown',
     cpu: cpus()[0]?.model.replaceAll(/\((?:R|TM)\)| Processor/g, '') ?? 'unknown',
     cores: cpus().length,
     memoryGib: Math.round(totalmem() / 2 ** 30),
@@ -98,7 +99,7 @@ export function checkThresholds(sections: readonly Section[]): void {
 }
 
 /**
- * Writes `<name>.md`, `<name>.json` and, for a section with bars, `<name>.svg`.
+ * Writes `<name>.md` and `<name>.json`.
  * @param command the command that repeats the measurement.
  */
 export function writeReport(
@@ -109,18 +110,16 @@ export function writeReport(
   command = 'npm run bench',
 ): void {
   mkdirSync(dir, { recursive: true });
-  writeFileSync(join(dir, `${name}.md`), markdown(name, machine, sections, command));
-  for (const { bars } of sections) if (bars !== undefined) writeFileSync(join(dir, `${name}.svg`), barChart(bars));
+  writeFileSync(join(dir, `${name}.md`), markdown(machine, sections, command));
   writeFileSync(join(dir, `${name}.json`), `${JSON.stringify({ machine, sections }, null, 2)}\n`);
 }
 
-function markdown(name: string, machine: Machine, sections: readonly Section[], command: string): string {
-  const parts = ['# Benchmark report', machineText(machine, command), `The agent's revision was ${machine.revision}.`];
+function markdown(machine: Machine, sections: readonly Section[], command: string): string {
+  const parts = ['# Benchmark report', originText(machine, command), `The agent's revision was ${machine.revision}.`];
   for (const section of sections) {
     parts.push(
       `## ${section.title}`,
       section.method,
-      ...(section.bars === undefined ? [] : [`![${section.bars.title}](${name}.svg)`]),
       markdownTable(section),
       ...(section.images ?? []).map(({ file, title }) => `![${title}](${file})`),
     );
@@ -128,38 +127,29 @@ function markdown(name: string, machine: Machine, sections: readonly Section[], 
   return `${parts.join('\n\n')}\n`;
 }
 
-export function machineText(machine: Machine, command: string): string {
-  const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
-  return (
-    `\`${command}\` measured these results on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
-    `memory, Linux ${kernel} and Node.js ${node}. The load average was ${loadAtStart.toFixed(1)} before the run and ` +
-    `${loadAtEnd.toFixed(1)} after it.`
-  );
+/**
+ * Describes a run. The hardware is omitted if the introduction of the benchmark page states the same.
+ * @param page the text of the benchmark page.
+ */
+export function originText(
+  machine: Machine,
+  command: string,
+  page = readFileSync(join(import.meta.dirname, '../../..', benchmarkPage), 'utf8'),
+): string {
+  const { date, version, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
+  const hardware = `The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of memory, Linux ${kernel} and Node.js ${node}.`;
+  const introduction = page.split('<!-- measured:')[0]!;
+  return [
+    `\`${command}\` measured Portolan ${version} on ${date}.`,
+    ...(introduction.includes(hardware) ? [] : [hardware]),
+    `The load average was ${loadAtStart.toFixed(1)} before the run and ${loadAtEnd.toFixed(1)} after it.`,
+  ].join(' ');
 }
 
 /** Renders a Markdown table whose first column is aligned left and whose other columns are aligned right. */
 export function markdownTable({ columns, rows }: Pick<Section, 'columns' | 'rows'>): string {
   const rule = columns.map((_, at) => (at === 0 ? '---' : '---:'));
   return [columns, rule, ...rows.map(({ cells }) => cells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
-}
-
-/** Matches the sentence of `machineText` that describes the hardware. */
-const hardwareSentence = /The machine had .*? Node\.js v[\d.]+\./;
-
-/**
- * Replaces the text between each `<!-- measured: NAME -->` and the next `<!-- end -->`. The hardware is omitted if the
- * page states the same before its first marker.
- */
-export function fillPage(path: string, parts: Readonly<Record<string, string>>): void {
-  let page = readFileSync(path, 'utf8');
-  const hardware = hardwareSentence.exec(page.split('<!-- measured:')[0]!)?.[0];
-  for (const [name, part] of Object.entries(parts)) {
-    const text = hardware === undefined ? part : part.replace(`${hardware} `, '');
-    const marker = `<!-- measured: ${name} -->`;
-    if (!page.includes(marker)) throw new Error(`${path} does not contain the marker ${marker}`);
-    page = page.replace(new RegExp(`${marker}[^]*?<!-- end -->`), () => `${marker}\n\n${text}\n\n<!-- end -->`);
-  }
-  writeFileSync(path, page);
 }
 
 function widthsOf({ columns, rows }: Section): readonly number[] {

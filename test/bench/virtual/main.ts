@@ -12,6 +12,7 @@ import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type Client, debianClient } from '../../helpers/programs/clients.ts';
 import {
+  benchmarkPage,
   checkThresholds,
   count,
   describeMachine,
@@ -190,12 +191,11 @@ function describePrivatePort(samples: Samples): Section {
   return {
     title: 'Connections to a private port',
     method:
-      'The private port is a further path of the same run. It is compared with the path "By name" in the same round.',
-    columns: ['Called by name', connectionCpu.name, 'Ratio'],
+      'A private port is a further path of the same run. Its ratio refers to the path "By name" in the same round.',
+    columns: ['Benchmark', 'Private port', 'Ratio'],
     rows: [
-      { cells: ['Ordinary cluster port', showRounds(ordinary), showRatio(1)], withinThreshold: true },
       {
-        cells: ['Private port', showRounds(guarded), showRounds(ratios, showRatio)],
+        cells: [connectionCpu.name, showRounds(guarded), showRounds(ratios, showRatio)],
         withinThreshold: median(ratios) <= privateRatioMax,
       },
     ],
@@ -297,8 +297,8 @@ async function publishConnections(haproxy: Client, loadAtStart: number): Promise
   if (isQuick) return;
   const command = 'npm run bench -- virtual --only-connections';
   publishSections({ report: 'virtual-addresses', command, loadAtStart }, [
-    { section, page: 'docs/reference/benchmarks.md', marker: 'connections' },
-    { section: privateSection, page: 'docs/reference/benchmarks.md', marker: 'private-ports' },
+    { section, page: benchmarkPage, marker: 'connections' },
+    { section: privateSection, page: benchmarkPage, marker: 'private-ports' },
   ]);
   checkThresholds([section, privateSection]);
 }

@@ -1,11 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { fillPage, type Machine, machineText } from '../../bench/support/report.ts';
+import { expect, test } from 'vitest';
+import { type Machine, originText } from '../../bench/support/report.ts';
 
 const machine: Machine = {
   date: '2026-01-01',
+  version: '1.2.3',
   revision: 'abc',
   cpu: 'Xeon',
   cores: 2,
@@ -15,17 +13,20 @@ const machine: Machine = {
   loadAtStart: 0,
   loadAtEnd: 1,
 };
+const hardware = (cores: number): string =>
+  `The machine had ${cores} CPU cores (Xeon), 8 GiB of memory, Linux 6.1.0 and Node.js v24.1.0.`;
+const page = `${hardware(2)}\n<!-- measured: table -->\n${hardware(8)}\n<!-- end -->`;
 
 test.each([
-  ['omits the hardware that its page states', 2, ['2 CPU cores']],
-  ['states other hardware', 4, ['2 CPU cores', '4 CPU cores']],
-])('a published result %s', (_, cores, expected) => {
-  const directory = mkdtempSync(join(tmpdir(), 'portolan-page-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const path = join(directory, 'page.md');
-  writeFileSync(path, `${machineText(machine, 'first')}\n<!-- measured: table -->\n<!-- end -->`);
-  fillPage(path, { table: machineText({ ...machine, cores }, 'second') });
-  const page = readFileSync(path, 'utf8');
-  expect(page).toContain('`second` measured these results');
-  expect(page.match(/\d CPU cores/g)).toEqual(expected);
+  ['omits the hardware that the introduction states', 2, []],
+  ['states other hardware', 4, [hardware(4)]],
+  ['states hardware that only another result states', 8, [hardware(8)]],
+])('a result names its version, and %s', (_, cores, expected) => {
+  expect(originText({ ...machine, cores }, 'bench', page)).toBe(
+    [
+      '`bench` measured Portolan 1.2.3 on 2026-01-01.',
+      ...expected,
+      'The load average was 0.0 before the run and 1.0 after it.',
+    ].join(' '),
+  );
 });
