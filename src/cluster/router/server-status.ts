@@ -101,7 +101,11 @@ export class ServerStatus {
     return withChildAbort(signal, (moved) => {
       const move = (): void => moved.abort(movedError);
       this.waitingReads.add(move);
-      return send(moved.signal).finally(() => this.waitingReads.delete(move));
+      const remove = (): void => void this.waitingReads.delete(move);
+      const reply = send(moved.signal);
+      // `finally` would keep two more closures in memory for each open query.
+      reply.then(remove, remove);
+      return reply;
     });
   }
 

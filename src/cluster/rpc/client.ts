@@ -10,7 +10,7 @@ import {
   type ShapeOf,
 } from '../../base/codec/index.ts';
 import type { Clock, Stream } from '../../base/interfaces/index.ts';
-import { messageOf, nsPerMs, PeerMemoryBudget } from '../../base/lib/index.ts';
+import { invariant, messageOf, nsPerMs, PeerMemoryBudget } from '../../base/lib/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,
@@ -72,7 +72,7 @@ export function createRpcClient<T extends MethodTable>(options: {
       const shape = shapes[method]!;
       seq += 1n;
       // Encode first, so that an unencodable request does not use up a stream.
-      const message = encodeRequest(method, seq, shape.request as Shape<unknown, unknown>, request);
+      const message = new RequestMessage(method, seq, shape.request, request);
       const body = await withRpcDeadline(clock, { signal, timeoutMs }, (limits) =>
         exchange({ pool, to, budget }, message, limits),
       );
@@ -89,12 +89,7 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
   options: { readonly clock: Clock; readonly timeoutMs?: number; readonly signal?: AbortSignal },
 ): Promise<ShapeOf<S>> {
   const { clock, signal, timeoutMs = callTimeoutMsDefault } = options;
-  const message = encodeRequest<unknown>(
-    method.name,
-    1n,
-    method.request as Shape<unknown, never> as Shape<unknown, unknown>,
-    request,
-  );
+  const message = new RequestMessage(method.name, 1n, method.request, request);
   const body = await withRpcDeadline(clock, { signal, timeoutMs }, async (limits) => {
     const destroy = (): void => stream.destroy();
     const lease = { stream, release: destroy, end: destroy, destroy, lose: destroy };
@@ -115,6 +110,25 @@ export function callTimeoutMs(request: unknown): number {
   if (!(MinQueryIndex > 0)) return callTimeoutMsDefault;
   const requestedWaitMs = MaxQueryTime > 0 ? MaxQueryTime / nsPerMs : queryTimeMsDefault;
   return requestedWaitMs * (1 + jitterFraction) + callTimeoutMsDefault;
+}
+
+/**
+ * An encoded request that releases its bytes when it is written. They are a slice of Node.js's buffer pool, so a
+ * blocking query that kept them would keep the whole pool (up to 64 KiB) in memory for minutes.
+ */
+class RequestMessage {
+  #bytes: Uint8Array | undefined;
+
+  constructor(method: string, seq: bigint, shape: Shape<unknown, never>, request: unknown) {
+    this.#bytes = encodeRequest(method, seq, shape as Shape<unknown, unknown>, request);
+  }
+
+  writeTo(stream: Stream): void {
+    const bytes = this.#bytes;
+    invariant(bytes !== undefined, 'a request is written only once');
+    this.#bytes = undefined;
+    stream.write(bytes);
+  }
 }
 
 async function decodeReply(
@@ -166,18 +180,18 @@ function withRpcDeadline<T>(
       onAbort();
       return;
     }
-    work((then) => {
+    const result = work((then) => {
       cancel = then;
       if (cancelled !== undefined) then(cancelled);
-    })
-      .then(resolve, reject)
-      .finally(settle);
+    });
+    result.then(settle, settle);
+    result.then(resolve, reject);
   });
 }
 
 async function exchange(
   { pool, to, budget }: { readonly pool: RpcPool; readonly to: RpcServerAddress; readonly budget: PeerMemoryBudget },
-  message: Uint8Array,
+  message: RequestMessage,
   onCancel: OnCancel,
 ): Promise<readonly Uint8Array[]> {
   let cancelled = false;
@@ -204,7 +218,7 @@ function serverErrorOf(text: string, body: Uint8Array): RpcError {
 /** Writes the request and waits for the response. @returns The body of a successful response, in chunks. */
 function sendRequest(
   lease: Lease,
-  message: Uint8Array,
+  message: RequestMessage,
   budget: PeerMemoryBudget,
   onCancel: OnCancel,
 ): Promise<readonly Uint8Array[]> {
@@ -270,6 +284,6 @@ function sendRequest(
       onDrain: () => {},
       onClose: (cause) => lost(cause?.message ?? 'EOF'),
     });
-    if (!done) stream.write(message);
+    if (!done) message.writeTo(stream);
   });
 }

@@ -517,6 +517,7 @@ class YamuxStream implements Stream {
     if (this.#opening !== 'announced') return;
     this.#opening = 'done';
     this.#openTimer?.cancel();
+    this.#openTimer = undefined;
     this.#session.acknowledged();
   }
 

@@ -12,6 +12,7 @@ import { headOf } from './reader.ts';
 const copyBytesMax = 512;
 /** The buffer for an incomplete value grows up to this size. A longer value is kept as several chunks. */
 const chunkBytes = 1024 * 1024;
+const noBytes = Buffer.alloc(0);
 
 export class MsgpackStreamSplitter {
   readonly #valueBytesMax: number;
@@ -20,7 +21,7 @@ export class MsgpackStreamSplitter {
   #chunks: Uint8Array[] = [];
   #chunksLength = 0;
   /** Bytes below `#end` are never overwritten, so returned views stay valid. */
-  #buffer: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = noBytes;
   /** Whether this class allocated the buffer and may append to it. Otherwise it is the caller's chunk. */
   #owned = false;
   #end = 0;
@@ -118,6 +119,11 @@ export class MsgpackStreamSplitter {
   #cut(): Uint8Array {
     const value = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;
+    if (this.#start === this.#end) {
+      // Otherwise an idle stream would keep its last message in memory.
+      this.#buffer = noBytes;
+      this.#start = this.#at = this.#end = 0;
+    }
     this.#pending = 1;
     this.#elements = 0;
     return value;
