@@ -178,7 +178,7 @@ export interface ServiceNode extends RaftIndex {
 
 const noTags: readonly string[] = Object.freeze([]);
 const noMeta: Readonly<Record<string, string>> = Object.freeze({});
-const defaultWeights: Weights = Object.freeze({ Passing: 1, Warning: 1 });
+export const defaultWeights: Weights = Object.freeze({ Passing: 1, Warning: 1 });
 
 /** Joins a service with its node. */
 export function serviceNodeOf(node: Node, service: NodeService): ServiceNode {

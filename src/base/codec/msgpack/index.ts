@@ -7,7 +7,7 @@
 export { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
 export { MsgpackReader, type ReadOptions } from './reader.ts';
-export { converted, empty, optOmitEmpty, optOmitNil, nil, opt, record, text } from './mapped-struct.ts';
+export { converted, empty, optOmitEmpty, optOmitNil, nil, opt, record, text, withSharedZero } from './mapped-struct.ts';
 export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
 /**
  * A shape encodes and decodes one wire type. Shapes have short names, so they are exported as a namespace:

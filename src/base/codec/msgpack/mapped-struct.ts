@@ -115,6 +115,14 @@ function isZero(value: unknown, zero: unknown): boolean {
 }
 
 /**
+ * Decodes every zero value of a record to the same frozen object. This saves memory for a nested record that most
+ * stored values leave empty.
+ */
+export function withSharedZero<T extends object>(shape: Shape<T>): Shape<T> {
+  return converted(shape, { to: (value) => value, from: (value) => (isZero(value, shape.zero) ? shape.zero : value) });
+}
+
+/**
  * Returns a string shape that is typed as `T`, such as a union of literals. The value is not validated, so the caller
  * must check it.
  */

@@ -10,6 +10,7 @@ import type { AutoEncryptReply, CARoots, ServerCallName, ServerCalls } from '../
 import type { EventFireRequest } from '../user-event.ts';
 import * as acl from './acl.ts';
 import * as catalog from './catalog.ts';
+import { serviceInstances } from './service-instances.ts';
 import { listChanges, listChangesRequest } from './catalog-lists.ts';
 import * as configEntry from './config-entry.ts';
 import * as connect from './connect.ts';
@@ -40,7 +41,7 @@ export interface CallShape<Request, Reply> {
 const sessions = replyOf('Sessions', list(kv.session));
 const entries = replyOf('Entries', list(kv.dirEntry));
 const checks = replyOf('HealthChecks', rows(catalog.healthCheck));
-const instances = replyOf('Nodes', rows(catalog.checkServiceNode));
+const instances = replyOf('Nodes', serviceInstances);
 const dump = replyOf('Dump', rows(catalog.nodeInfo));
 const coordinates = replyOf('Coordinates', rows(kv.nodeCoordinate));
 const intentions = replyOf('Intentions', fullList(connect.intention));

@@ -1,10 +1,11 @@
 /** The msgpack wire shapes of nodes, services and checks. */
-import { converted, optOmitEmpty, nil, opt, record, shapes } from '../../codec/index.ts';
+import { converted, optOmitEmpty, nil, opt, record, shapes, withSharedZero } from '../../codec/index.ts';
 import type { DeregisterRequest, RegisterRequest, Unindexed } from '../calls.ts';
 import {
   type CheckServiceNode,
   type ConnectProxyConfig,
   defaultPortOf,
+  defaultWeights,
   type ExposeConfig,
   type ExposePath,
   type HealthCheck,
@@ -43,7 +44,12 @@ export const requestNode = record<WithOptionalIndexes<Node>>({ ...nodeFields, ..
 const serviceAddress = record<ServiceAddress>({ Address: str, Port: int });
 const locality = record<Locality>({ Region: str, Zone: str });
 const servicePorts = list(record<ServicePort>({ Name: str, Port: int, Default: bool }));
-const weights = record<Weights>({ Passing: int, Warning: int });
+/** Most services have the default weights, so they share one object. */
+const weights = converted<Weights, Weights>(record<Weights>({ Passing: int, Warning: int }), {
+  to: (value) => value,
+  from: (value) =>
+    value.Passing === defaultWeights.Passing && value.Warning === defaultWeights.Warning ? defaultWeights : value,
+});
 export const meshGateway = record<MeshGatewayConfig>({ Mode: opt(str) });
 const exposePath = record<ExposePath>({
   ListenerPort: opt(int),
@@ -88,8 +94,8 @@ const serviceFields = {
   Port: int,
   Weights: nullable(weights),
   EnableTagOverride: bool,
-  Proxy: proxyConfig,
-  Connect: serviceConnect,
+  Proxy: withSharedZero(proxyConfig),
+  Connect: withSharedZero(serviceConnect),
   LocallyRegisteredAsSidecar: opt(bool),
 };
 /**
@@ -130,8 +136,8 @@ const serviceNodeRecord = record<ServiceNode>({
   ServiceMeta: fullMap(str),
   ServicePort: int,
   ServiceEnableTagOverride: bool,
-  ServiceProxy: proxyConfig,
-  ServiceConnect: serviceConnect,
+  ServiceProxy: withSharedZero(proxyConfig),
+  ServiceConnect: withSharedZero(serviceConnect),
   ServiceSocketPath: optOmitEmpty(str),
   ServiceLocality: optOmitEmpty(nullable(locality)),
   ServicePorts: optOmitEmpty(servicePorts),
@@ -182,7 +188,7 @@ const checkFields = {
   ServiceName: str,
   ServiceTags: list(str),
   Type: str,
-  Definition: definition,
+  Definition: withSharedZero(definition),
 };
 const newerCheckFields = { Interval: optOmitEmpty(str), Timeout: optOmitEmpty(str) };
 export const healthCheck = record<HealthCheck>({ ...checkFields, ...raftIndexFields, ...newerCheckFields });
