@@ -50,7 +50,7 @@ interface CachedReply {
 
 interface CacheEntry {
   readonly generation: Generation;
-  readonly replies: CachedReply[];
+  replies: readonly CachedReply[];
   /** A service's responses are evenly distributed only together, so none is served until all are cached. */
   state: 'incomplete' | 'complete' | 'uncacheable';
   /** The orders of instances whose responses have not been built yet. */
@@ -170,13 +170,14 @@ export class DnsResponseCache {
       }
       const reordered = await response.reordering!.build(order);
       if (reordered.isUncacheable === true || entry.bytes > queryBytesMax) {
-        [entry.state, entry.orders, entry.bytes, entry.replies.length] = ['uncacheable', undefined, key.length, 0];
+        [entry.state, entry.orders, entry.bytes, entry.replies] = ['uncacheable', undefined, key.length, []];
       }
       if (entry.state === 'uncacheable' || this.#entries.get(key) !== entry) return;
       stored = encode(reordered);
     }
     const serialOffset = hasSoa ? stored.length - (query.edns === null ? 0 : optBytes) - soaNumbersBytes : 0;
-    entry.replies.push({ text: stored.toString('latin1'), serialOffset });
+    // Most entries have one response, and `push` would allocate room for 17.
+    entry.replies = entry.replies.concat({ text: stored.toString('latin1'), serialOffset });
     entry.bytes += stringOverheadBytes + stored.length;
     this.#entries.set(key, entry, entry.bytes);
   }
@@ -184,7 +185,7 @@ export class DnsResponseCache {
   #createEntry(key: string, response: DnsResponse, generation: Generation): CacheEntry {
     const { answer, candidateAddresses, reordering } = response;
     const canShuffle = answer.length > 0 && !this.#options.disableCompression;
-    const addresses = canShuffle ? candidateAddresses?.().map((address) => String.fromCharCode(...address)) : undefined;
+    const addresses = canShuffle ? candidateAddresses?.() : undefined;
     const entry: CacheEntry = {
       generation,
       replies: [],

@@ -1,4 +1,5 @@
 /** A DNS response before encoding, with its response code and sections. */
+import type { ByteString } from '../base/lib/index.ts';
 import type { ResourceRecord } from './wire/message.ts';
 import type { Instance } from './zones/instance-records.ts';
 
@@ -29,9 +30,10 @@ export interface DnsResponse extends MutableSections {
   isCacheable?: boolean;
   /**
    * Returns the addresses of all candidate instances, so that the response cache can make a new random selection for
-   * each hit. It is set only if the answer is a random selection of addresses of one IP family.
+   * each hit. It is set only if the answer is a random selection of addresses of one IP family. The caller may reorder
+   * the list.
    */
-  candidateAddresses?: () => readonly Uint8Array[];
+  candidateAddresses?: () => ByteString[];
   /** Lets the response cache build a service's response with its instances in other orders. */
   reordering?: {
     /** Yields orders that together give every instance the same share. */

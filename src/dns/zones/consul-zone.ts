@@ -1,7 +1,14 @@
 /** Resolves names in the Consul domain: nodes, services, prepared queries, addresses and their CNAME targets. */
 import { GoDurationError, parseGoDurationMs } from '../../base/codec/index.ts';
 import type { Clock, Logger, Random } from '../../base/interfaces/index.ts';
-import { formatIpBytes, messageOf, parseIpBytes, unmappedAddress } from '../../base/lib/index.ts';
+import {
+  type ByteString,
+  byteStringOf,
+  formatIpBytes,
+  messageOf,
+  parseIpBytes,
+  unmappedAddress,
+} from '../../base/lib/index.ts';
 import type { CheckServiceNode, Node } from '../../base/model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import {
@@ -37,6 +44,7 @@ import { type Authority, nameServerService } from './authority.ts';
 import { type Catalog, isUnknownDatacenter, isUnknownQuery } from './catalog.ts';
 import { EmptyNonTerminals } from './empty-non-terminals.ts';
 import {
+  addressRecordOf,
   type HostName,
   type Instance,
   InstanceCache,
@@ -299,7 +307,8 @@ export class ConsulZone {
     }
     const address = parseIpBytes(text)!;
     const answer = [addressRecord(null, virtualTtlSeconds, address)];
-    return { ...emptyResponse(responseCode.NOERROR), answer, isCacheable: true, candidateAddresses: () => [address] };
+    const candidateAddresses = (): ByteString[] => [byteStringOf(address)];
+    return { ...emptyResponse(responseCode.NOERROR), answer, isCacheable: true, candidateAddresses };
   }
 
   /**
@@ -400,9 +409,9 @@ export class ConsulZone {
         hostName ??= target;
         continue;
       }
-      if (target.answer.length === 0 || seen.has(target.key)) continue;
-      seen.add(target.key);
-      into.answer.push(...target.answer);
+      if (target.address === null || seen.has(target.address)) continue;
+      seen.add(target.address);
+      into.answer.push(addressRecordOf(target.address, ttl));
       instances++;
       if (instances === this.#options.aRecordLimit || into.answer.length >= recordsMax) return;
     }
@@ -426,8 +435,8 @@ export class ConsulZone {
       seen.add(instance.srvKey);
       const target = targetFor(instance, question.name, into);
       if (target.kind === 'address') {
-        into.answer.push(...target.answer);
-        into.additional.push(...target.additional);
+        into.answer.push(target.srv!.answer);
+        into.additional.push(target.srv!.additional);
       } else {
         into.answer.push(target.first);
         into.isUncacheable = true;
@@ -520,10 +529,12 @@ function hostOf(client: string): string {
   return unmappedAddress(client.replace(/:\d+$/, ''));
 }
 
-function addressesOf(instances: Iterable<Instance>): Uint8Array[] {
-  return [...instances].flatMap(({ target }) =>
-    target.kind === 'address' ? target.answer.map(({ head }) => head) : [],
-  );
+function addressesOf(instances: Iterable<Instance>): ByteString[] {
+  const addresses: ByteString[] = [];
+  for (const { target } of instances) {
+    if (target.kind === 'address' && target.address !== null) addresses.push(target.address);
+  }
+  return addresses;
 }
 
 /**

@@ -4,7 +4,7 @@
  * which returns the same list object until the service changes.
  */
 import type { Random } from '../../base/interfaces/index.ts';
-import { CacheBudget, parseIpBytes } from '../../base/lib/index.ts';
+import { type ByteString, CacheBudget, flattenString, parseIpBytes } from '../../base/lib/index.ts';
 import type { CheckServiceNode } from '../../base/model/index.ts';
 import { addressToHex } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
@@ -27,11 +27,10 @@ export interface InstanceSettings {
 
 /** The records that one instance adds to a response. */
 export interface Instance {
-  /** The node, address and port, used to deduplicate SRV records. */
+  /** The node, address and port, used to deduplicate SRV records. It is empty for other query types. */
   readonly srvKey: string;
   /**
-   * The instance's records. For an IP address, they are complete. For a host name, the name must be resolved for every
-   * response, and two fields apply:
+   * The instance's records. A host name must be resolved for every response, and two fields apply to it:
    * - `first` is the SRV or CNAME record that points to the host name.
    * - `self`, if set, has the node's address. It is used if the host name is the queried name.
    */
@@ -42,8 +41,6 @@ export interface Instance {
 
 export interface HostName {
   readonly kind: 'hostName';
-  /** The key for deduplicating address records. */
-  readonly key: string;
   readonly name: Name;
   readonly first: ResourceRecord;
   readonly self: Target | null;
@@ -51,10 +48,22 @@ export interface HostName {
 
 interface Target {
   readonly kind: 'address';
-  /** The key for deduplicating address records. */
-  readonly key: string;
-  readonly answer: readonly ResourceRecord[];
-  readonly additional: readonly ResourceRecord[];
+  /**
+   * The address for the answer section, or null if the query does not ask for its family. The response cache shares
+   * this string. An address record is not kept, because it is 15 times as large and cheap to build.
+   */
+  readonly address: ByteString | null;
+  /** The SRV record and the address record of its target. Only SRV queries have them. */
+  readonly srv: { readonly answer: ResourceRecord; readonly additional: ResourceRecord } | null;
+}
+
+const noRecords: readonly ResourceRecord[] = [];
+
+/** Builds the answer record for the address of a target. */
+export function addressRecordOf(address: ByteString, ttl: number): ResourceRecord {
+  const bytes = new Uint8Array(address.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = address.charCodeAt(at);
+  return addressRecord(null, ttl, bytes);
 }
 
 /**
@@ -112,28 +121,23 @@ function prepareInstance(
   const port = servicePort(Service, wan);
   const weight = weightOf(instance);
   const nodeName = `${Node.Node}.node.${datacenter}.${domain}`;
+  const isSrv = type === recordType.SRV;
 
-  const target = (address: Uint8Array, srvTarget: string): Target => {
-    const key = addressToHex(address);
-    if (type !== recordType.SRV) {
-      const answer = familyMatches(type, address) ? [addressRecord(null, ttl, address)] : [];
-      return { kind: 'address', key, answer, additional: [] };
+  /** @param srvTarget is by default the name that contains the address in hexadecimal. */
+  const target = (address: Uint8Array, srvTarget?: string): Target => {
+    if (!isSrv) {
+      const text = familyMatches(type, address) ? String.fromCharCode(...address) : null;
+      return { kind: 'address', address: text, srv: null };
     }
-    const name = parseName(srvTarget);
-    return {
-      kind: 'address',
-      key,
-      answer: [srvRecord(ttl, weight, port, name)],
-      additional: [addressRecord(name, ttl, address)],
-    };
+    const name = parseName(srvTarget ?? `${addressToHex(address)}.addr.${datacenter}.${domain}`);
+    const srv = { answer: srvRecord(ttl, weight, port, name), additional: addressRecord(name, ttl, address) };
+    return { kind: 'address', address: null, srv };
   };
-  const byHex = (address: Uint8Array): Target =>
-    target(address, `${addressToHex(address)}.addr.${datacenter}.${domain}`);
 
   const hostName = (text: string, self: Target | null): HostName => {
     const name = parseName(text);
-    const first = type === recordType.SRV ? srvRecord(ttl, weight, port, name) : cnameRecord(null, ttl, name);
-    return { kind: 'hostName', key: name.text, name, first, self };
+    const first = isSrv ? srvRecord(ttl, weight, port, name) : cnameRecord(null, ttl, name);
+    return { kind: 'hostName', name, first, self };
   };
 
   const nodeIp = parseIpBytes(forNode);
@@ -141,17 +145,19 @@ function prepareInstance(
   if (forService === '') {
     if (forNode === '') return null;
     if (nodeIp === undefined) answer = hostName(forNode, null);
-    else answer = forNode === Node.Address ? target(nodeIp, nodeName) : byHex(nodeIp);
+    else answer = forNode === Node.Address ? target(nodeIp, nodeName) : target(nodeIp);
   } else {
     const serviceIp = parseIpBytes(forService);
     answer =
       serviceIp === undefined
         ? hostName(forService, nodeIp === undefined ? null : target(nodeIp, nodeName))
-        : byHex(serviceIp);
+        : target(serviceIp);
   }
-  if (answer.kind === 'address' && answer.answer.length === 0) return null;
-  const srv = type === recordType.SRV;
-  const meta = srv && settings.nodeMetaTxt ? metaOf(nodeName, ttl, Node.Meta, settings) : [];
+  if (!isSrv) {
+    const isOtherFamily = answer.kind === 'address' && answer.address === null;
+    return isOtherFamily ? null : { srvKey: '', target: answer, meta: noRecords };
+  }
+  const meta = settings.nodeMetaTxt ? metaOf(nodeName, ttl, Node.Meta, settings) : noRecords;
   return { srvKey: `${Node.Node}:${forService}:${port}`, target: answer, meta };
 }
 
@@ -183,21 +189,23 @@ const variantsMax = 8;
  */
 const preparedMax = 2000;
 
-/** The estimated total size of all prepared records, in bytes. It holds the addresses of about 20,000 instances. */
+/** The estimated total size of all prepared records, in bytes. It holds the SRV records of about 20,000 instances. */
 const preparedBytesMax = 32 * 1024 * 1024;
 /** The typical heap size of one prepared record with its names and keys, in bytes. */
 const recordBytes = 800;
+/** The heap size of a prepared instance that has only an address, in bytes. */
+const addressBytes = 140;
 
 type Variants = ReadonlyMap<string, readonly Instance[]>;
 
 function estimateBytes(variants: Variants): number {
-  let records = variants.size;
+  let bytes = variants.size * recordBytes;
   for (const instances of variants.values()) {
     for (const { target, meta } of instances) {
-      records += meta.length + (target.kind === 'address' ? target.answer.length + target.additional.length : 2);
+      bytes += target.kind === 'address' && target.srv === null ? addressBytes : (2 + meta.length) * recordBytes;
     }
   }
-  return records * recordBytes;
+  return bytes;
 }
 
 /** Caches prepared records by the instance list that they were built from. */
@@ -241,7 +249,7 @@ export class InstanceCache {
     if (usable.length === 0) return null;
     const prepared = [...prepareInstances(usable, variantType, ttl, settings)];
     const kept = variants !== undefined && variants.size < variantsMax ? variants : [];
-    this.#prepared.set(instances, new Map([...kept, [variant, prepared]]));
+    this.#prepared.set(instances, new Map([...kept, [flattenString(variant), prepared]]));
     return prepared;
   }
 }

@@ -49,11 +49,34 @@ interface GenerationSources {
   readonly ofViewedService?: (read: ViewRead) => Generation | undefined;
 }
 
+/** A client agent keeps one for each cached response, and an instance is a fifth of the size of two closures. */
+class ViewGeneration implements Generation {
+  readonly #viewed: Generation;
+  readonly #settings: number;
+  readonly #hasSettings: (settings: number) => boolean;
+
+  constructor(viewed: Generation, settings: number, hasSettings: (settings: number) => boolean) {
+    this.#viewed = viewed;
+    this.#settings = settings;
+    this.#hasSettings = hasSettings;
+  }
+
+  isCurrent(): boolean {
+    return this.#hasSettings(this.#settings) && this.#viewed.isCurrent();
+  }
+
+  onHit(): void {
+    this.#viewed.onHit?.();
+  }
+}
+
 export class CacheGeneration {
   readonly #sources: GenerationSources;
   #clusterChanges = 0;
   #agentChanges = 0;
   #settingsChanges = 0;
+  readonly #hasSettings = (settings: number): boolean =>
+    settings === this.#settingsChanges && this.#sources.isEnabled();
 
   constructor(sources: GenerationSources) {
     this.#sources = sources;
@@ -91,18 +114,13 @@ export class CacheGeneration {
     const { isEnabled, ofViewedService } = this.#sources;
     const viewed = isEnabled() ? ofViewedService?.(read) : undefined;
     if (viewed === undefined) return undefined;
-    const settings = this.#settingsChanges;
-    return {
-      isCurrent: () => settings === this.#settingsChanges && isEnabled() && viewed.isCurrent(),
-      onHit: () => viewed.onHit?.(),
-    };
+    return new ViewGeneration(viewed, this.#settingsChanges, this.#hasSettings);
   }
 
   /** Returns the generation for responses that stay valid until {@link allChanged} is called. */
   ofSettings(): Generation | undefined {
-    const { isEnabled } = this.#sources;
     const settings = this.#settingsChanges;
-    return isEnabled() ? { isCurrent: () => settings === this.#settingsChanges && isEnabled() } : undefined;
+    return this.#sources.isEnabled() ? { isCurrent: () => this.#hasSettings(settings) } : undefined;
   }
 
   /** Returns the generation for responses about this agent's local registrations. */
