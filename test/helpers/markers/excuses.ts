@@ -154,15 +154,6 @@ export const excuses: readonly Excuse[] = [
     },
   },
   {
-    name: 'the user has also stated the role of the outer path, which moves the inner one away from the place that a command has filled',
-    faults: ['A remedy has hidden a marker'],
-    applies: ({ next, before, after }) =>
-      Object.entries(after.sources).some(
-        ([key, { role }]) =>
-          next?.mount.source.startsWith(`${key}/`) && role === 'data' && before.sources[key]!.role !== 'data',
-      ),
-  },
-  {
     name: 'a removal has said where an adopted path stays, and the user has confirmed or uploaded other files',
     faults: ['A marker was hidden silently', 'A confirmation has hidden a marker that the refusal did not name'],
     applies: ({ marker, removal, deployment, commands }) =>

@@ -601,4 +601,44 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  'a takeover keeps an outer directory whose inner path is renamed, and a removal follows': history(
+    { api: { image: 'acme/app:rows-data' } },
+    [mount('api', 'public/uploads'), mount('api', 'public')],
+    [
+      { kind: 'edit', source: 'public', file: 'a' },
+      { kind: 'state role', source: 'public', role: 'copy' },
+      compose,
+      { kind: 'rename source', source: 'public/uploads' },
+      deployment,
+      { kind: 'remove' },
+      deployment,
+    ],
+  ),
+  'a removed application moves, and the read-only data within a copy becomes a copy too': history(
+    {
+      api: { image: 'acme/app:rows-data' },
+      sidecar: { volumesFrom: { kind: 'Compose container', service: 'api', isReadOnly: false } },
+    },
+    [mount('web', 'public'), mount('web', 'public/uploads', { isReadOnly: true })],
+    [
+      { kind: 'edit', source: 'public', file: 'a' },
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      deployment,
+      { kind: 'remove' },
+      { kind: 'move application' },
+      confirmedDeployment,
+    ],
+  ),
+  'Git tracks files in data, and an untracked file within it gets its own mount': history(
+    { sidecar: { volumesFrom: { kind: 'service', service: 'web', isReadOnly: true } } },
+    [mount('web', 'conf')],
+    [
+      deployment,
+      { kind: 'edit', source: 'conf', file: 'a' },
+      { kind: 'commit', source: 'conf' },
+      { kind: 'edit', source: 'conf/site.ini', file: 'a' },
+      { kind: 'add mount', mount: mount('web', 'conf/site.ini') },
+      deployment,
+    ],
+  ),
 };

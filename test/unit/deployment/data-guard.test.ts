@@ -31,6 +31,21 @@ describe('a copy in the place of a directory from Compose', () => {
     expect([refusal, warning.includes('supersede')]).toEqual(['', !('./data' in roles)]);
   });
 
+  test('is resolved before a renamed path within it gets the command that copies its data', () => {
+    const refusalWith = (...names: string[]) => {
+      const sample = {
+        services: { ...readOnly.services, web: mounting('./data/new:/x') },
+        running: { a: [...readOnly.running.a, { name: 'shop-web-1', mounts: { '/x': '/opt/shop/x' } }] },
+        sections: { ...onHost, 'contents -': ['/home/me/shop/data\tnew', ...names].join('\n') },
+      };
+      return planDerived(withRoles(sample, {}, 'tracked', 'absent')).refusal;
+    };
+    const command = `-i -u 0 -v ${data}/data/new:/data`;
+    expect(refusalWith('./.htaccess')).toContain('Its place depends on the role of ./data,');
+    expect(refusalWith('./.htaccess')).not.toContain(command);
+    expect(refusalWith('./.htaccess', './film')).toContain(command);
+  });
+
   test('only gets a warning with the script of 0.6.0', () => {
     expect(planDerived(withRoles({ ...readOnly, sections: { version: '4' } }, {}, 'empty'))).toMatchObject({
       refusal: '',
@@ -144,6 +159,12 @@ test.each<[string, Sample, object, string]>([
     `does not mount: ${data}/db`,
   ],
   ['behind a copy', { services, sections: filled }, { './data': 'copy' }, `not the files that a has in ${data}/data`],
+  [
+    'behind a copy on another host',
+    { services: { db: { ...services.db, ...onHosts('b') } }, sections: filled },
+    { './data': 'copy' },
+    `not the files that a has in ${data}/data. If it needs those on b,`,
+  ],
   [
     'under a new mount',
     { ...asData, services: { db: mounting('./data:/file', '/srv/x:/file/x') } },

@@ -123,6 +123,17 @@ describe('a path within data', () => {
     expect(mountsOf({ ...sample, confirm: ['web'] }, 'web')).toEqual([`${data}/data/x:/file:ro`]);
   });
 
+  test('that is untracked keeps its tracked directory data, before and after it has become data itself', () => {
+    const db = mounting('./data:/file', './data/x:/file/x');
+    for (const listing of [filled['data a'], `${filled['data a']}\nfilled portolan-data/shop/data/x`]) {
+      const sample = { ...asData, services: { db }, sections: { 'data a': listing } };
+      expect(mountsOf(withPaths(sample, 'tracked', 'untracked file'))).toEqual([
+        `${data}/data:/file`,
+        `${data}/data/x:/file/x`,
+      ]);
+    }
+  });
+
   test('is created after its directory', () => {
     const sample = withPaths({ services: { web: mounting('./data/x:/x'), ...services } }, 'absent', 'absent');
     expect(creations(sample).map((step) => step.split(' ')[4])).toEqual([

@@ -6,6 +6,7 @@ import { dependsOnFiles } from '../../decisions/data/contents.ts';
 import { isMountedBy, otherPlaceOf } from '../../decisions/data/places.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import { roleLine } from '../../input/block.ts';
+import { pathWithin } from '../../input/data-names.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Findings, refusal, reservation, warning } from '../finding.ts';
@@ -59,7 +60,7 @@ export function* guardData(situation: Situation, placement: Placement, all: read
     return;
   }
   const texts = refused.losses.map(({ text, remedy, copy, alternative }) => {
-    const command = copy && ` ${copyAdvice(situation.project.name, copy, copiesOf(refusalsOf(situation)(all)))}`;
+    const command = copy && ` ${adviceFor(situation, copy, refusalsOf(situation)(all))}`;
     return `${text} ${remedy}${command ?? ''}${alternative === undefined ? '' : `\n${alternative}`}`;
   });
   const advice = confirmationAdvice(situation, placement, refused.causes);
@@ -69,6 +70,17 @@ export function* guardData(situation: Situation, placement: Placement, all: read
     .filter((text) => !refused.losses.some((each) => each.text === text));
   const effects = pathEffectsOf(situation, placement);
   yield refusal([...refused.reasons, ...new Set([...remote, ...texts, ...effects]), advice].join('\n'));
+}
+
+/** A copy to an inner path would end up unmounted if the user then kept the outer one where Compose has mounted it. */
+function adviceFor({ project }: Situation, copy: Copy, refusals: readonly Refusal[]): string {
+  const { host, location } = copy.to;
+  const outer = refusals
+    .flatMap(({ losses }) => losses.flatMap(({ adoptable }) => (adoptable?.host === host ? adoptable.mount : [])))
+    .find(({ dataName }) => pathWithin(`${host.dataRoot}/${dataName}`, location) !== undefined);
+  return outer === undefined
+    ? copyAdvice(project.name, copy, copiesOf(refusals))
+    : `Its place depends on the role of ${outer.relativePath}, so resolve the refusal of that path first. The next plan then says how to continue.`;
 }
 
 const lossesOf = (situation: Situation, placement: Placement): readonly Loss[] =>

@@ -20,7 +20,7 @@ import { statedRoleOf } from '../../decisions/paths/relative-paths.ts';
 import { hostsLine, isStartedOrCreated, type Site } from '../../decisions/placement/sites.ts';
 import { roleLine } from '../../input/block.ts';
 import type { Contents } from '../../input/contents.ts';
-import { pathWithin } from '../../input/data-names.ts';
+import { isDataName, pathWithin } from '../../input/data-names.ts';
 import type { Host } from '../../input/hosts.ts';
 import { containersMounting } from '../../input/lookups.ts';
 import type { Mount } from '../../input/project.ts';
@@ -37,6 +37,8 @@ export interface Loss {
   readonly copy?: Copy;
   readonly alternative?: string;
   readonly isRefused: boolean;
+  /** The copy that the remedy would turn into the directory from `docker compose up`, with all paths within it. */
+  readonly adoptable?: { readonly host: Host; readonly mount: Mount };
   /** Whether the new place has data, which may be the user's copy. */
   readonly arrival?: ReturnType<typeof stateOf>;
 }
@@ -221,10 +223,12 @@ function lossByCopy(situation: Situation, change: ComparedChange, before: Conten
     return isStated ? undefined : { text, remedy: roleAdvice(change), isRefused: false };
   }
   const names = formatList(hidden.sort().map((name) => (name === '.' ? 'its content' : shellQuote(name.slice(2)))));
+  const isFromCompose = change.isSamePath && change.successor.host === host && !isDataName(old.source);
   return {
     text: `${describe(change)} Only the host has ${names}.`,
     remedy: `${roleAdvice(change)}\nFor a copy, first add those files to yours, or move them out of ${old.location} on ${host.name}.`,
     isRefused: true,
+    ...(isFromCompose && { adoptable: { host, mount: next } }),
   };
 }
 

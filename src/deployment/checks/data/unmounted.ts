@@ -10,11 +10,12 @@ import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Findings, warning } from '../finding.ts';
 
-export function* warnOfUnmountedData(situation: Situation, { service, targets }: Placement): Findings {
+export function* warnOfUnmountedData(situation: Situation, placement: Placement): Findings {
+  const { service, targets } = placement;
   for (const site of targets) {
     const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
     for (const mount of service.mounts) {
-      const texts = [dataBehindCopy(site, mount)];
+      const texts = [dataBehindCopy(placement, site, mount)];
       if (!current.has(mount.target)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
       yield* texts.filter((text) => text !== undefined).map(warning);
     }
@@ -33,15 +34,20 @@ function coveredPart({ service, host, containers }: Site, mount: Mount): string 
   return `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`;
 }
 
-/** The data outlives its containers, as after `remove`. */
-function dataBehindCopy({ service, host, containers }: Site, mount: Mount): string | undefined {
+/** The data outlives its containers, as after `remove`. A service that starts on a new host may have left it on another one. */
+function dataBehindCopy({ service, sites }: Placement, site: Site, mount: Mount): string | undefined {
   const { isCopied, dataName, relativePath, target } = mount;
-  const location = isCopied && dataName !== undefined ? dataLocationOf(host, dataName) : undefined;
-  const isKnown = containers.some(({ mounts }) =>
-    mounts.some((each) => each.location === location || (each.target === target && isCopy(each))),
-  );
-  if (location === undefined || isKnown) return undefined;
-  return `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. To mount those, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
+  if (!isCopied || dataName === undefined) return undefined;
+  for (const { host, containers } of site.containers.length === 0 ? [site, ...sites] : [site]) {
+    const location = dataLocationOf(host, dataName);
+    const isKnown = containers.some(({ mounts }) =>
+      mounts.some((each) => each.location === location || (each.target === target && isCopy(each))),
+    );
+    if (location === undefined || isKnown) continue;
+    const remedy = host === site.host ? 'To mount those' : `If it needs those on ${site.host.name}`;
+    return `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. ${remedy}, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
+  }
+  return undefined;
 }
 
 /** A path has another name after its Compose file has moved, and a restore may have omitted the project's name. */

@@ -78,7 +78,14 @@ function rolesOf(situation: Situation, paths: readonly InspectedPath[]): Readonl
     const inner = paths.filter((each) => mayBeData(each) && partOf(path, each) !== undefined);
     const others = inner.filter((each) => roles.get(each)!.kind !== 'data' && each.statedRole !== 'data');
     const content = contents[Math.max(...[path, ...others].map((each) => contents.indexOf(each.content)))]!;
-    roles.set(path, roleOf(situation, { ...path, content }, others.length < inner.length));
+    roles.set(
+      path,
+      roleOf(
+        situation,
+        { ...path, content },
+        inner.filter((each) => !others.includes(each)),
+      ),
+    );
   }
   // A part of data is data, unless Git tracks it, or it is a read-only file that only the workstation has.
   for (const path of paths.filter(({ statedRole }) => statedRole === undefined)) {
@@ -98,8 +105,12 @@ function rolesOf(situation: Situation, paths: readonly InspectedPath[]): Readonl
   return roles;
 }
 
-/** What the hosts already have outweighs the content, which a local `docker compose up` may have written. */
-function roleOf(situation: Situation, path: InspectedPath, containsData: boolean): Role {
+/**
+ * What the hosts already have outweighs the content, which a local `docker compose up` may have written.
+ * @param innerData The paths within it that are data, and whose content it therefore omits.
+ */
+function roleOf(situation: Situation, path: InspectedPath, innerData: readonly InspectedPath[]): Role {
+  const containsData = innerData.length > 0;
   const { hosts } = situation;
   const { content, dataName, isWritable } = path;
   const mounted = path.uses.flatMap((use) => currentMountsOf(situation, use.service, use.mount));
@@ -119,7 +130,9 @@ function roleOf(situation: Situation, path: InspectedPath, containsData: boolean
   if (hostPath !== undefined && isWritable && !wasData && !becomesCopy) return { kind: 'existing', hostPath };
 
   if (becomesCopy) return { kind: 'copy' };
-  if (wasData) return content === 'tracked' ? changeToCopy(path) : { kind: 'data' };
+  // An untracked part counts until it is data itself, and the deployment that makes it data must remain repeatable.
+  const hasUntrackedPart = innerData.some((each) => each.statedRole === undefined && each.content === 'untracked');
+  if (wasData) return content === 'tracked' && !hasUntrackedPart ? changeToCopy(path) : { kind: 'data' };
   if (isEmpty(path) && (isWritable || containsData))
     return wasCopy && !isConfirmed(situation, path) ? changeToData(path) : { kind: 'data' };
   if (!wasCopy && !isCopyByContent && !path.isFile && hosts.some(({ volumes }) => volumes.has(dataName)))
