@@ -102,18 +102,21 @@ export const excuses: readonly Excuse[] = [
   },
   {
     name: 'after that move, the user has taken the new place for the outdated one, and has renamed it',
-    faults: ['A marker was hidden silently'],
+    faults: ['A marker was hidden silently', 'A confirmation has hidden a marker that the refusal did not name'],
     applies: ({ wasVisible, removal, commands }) =>
       !wasVisible && removal === '' && commands.some((each) => each.startsWith('mv /disk')),
   },
   {
-    name: 'after a removal or a rename, the user has chosen the role copy, and the plan names the files that the host has',
+    name: 'after a removal, a rename or a move with a new path, the user has chosen the role copy, and the plan names the files that the host has',
     faults: ['A remedy has hidden a marker'],
     applies: (loss) => {
       const { removal, next, after } = loss;
       const isCopy = ({ name, role }: Source): boolean =>
         role === 'copy' && next !== undefined && isWithin(name, next.sourcePath);
-      return (removal !== '' || hasChanged(loss, 'name')) && Object.values(after.sources).some(isCopy);
+      const movesWithNewPath = hasChanged(loss, 'host') && next?.sourcePath !== loss.marker.location.sourcePath;
+      return (
+        (removal !== '' || hasChanged(loss, 'name') || movesWithNewPath) && Object.values(after.sources).some(isCopy)
+      );
     },
   },
   {
@@ -123,7 +126,7 @@ export const excuses: readonly Excuse[] = [
   },
   {
     name: 'a copy has become data that starts empty, and the service does not mount the adopted path within it',
-    faults: ['A remedy has hidden a marker', 'A confirmation has hidden a marker that the refusal did not name'],
+    faults: ['A remedy has hidden a marker'],
     applies: ({ marker: { seenIn, location }, after }) =>
       seenIn.hostPath.startsWith('/srv/') &&
       seenIn.target !== location.mount.target &&

@@ -641,4 +641,55 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  'an adopted directory that no link records loses its role, and becomes a copy': history(
+    {},
+    [mount('api', 'public', { isReadOnly: true }), mount('web', 'public/uploads')],
+    [
+      { kind: 'edit', source: 'public', file: 'a' },
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      compose,
+      { kind: 'rename source', source: 'public/uploads' },
+      deployment,
+      { kind: 'state role', source: 'public', role: undefined },
+      deployment,
+    ],
+  ),
+  'a takeover moves a service and renames its path, which gets the role copy': history(
+    {},
+    [mount('api', 'public/uploads')],
+    [
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      compose,
+      { kind: 'move application' },
+      { kind: 'rename source', source: 'public' },
+      deployment,
+    ],
+  ),
+  'a copy with an adopted inner path becomes data that starts with the tracked files': history(
+    {},
+    [mount('api', 'conf', { isReadOnly: true }), mount('web', 'conf/site.ini')],
+    [
+      { kind: 'edit', source: 'conf', file: 'a' },
+      { kind: 'commit', source: 'conf' },
+      { kind: 'state role', source: 'conf/site.ini', role: 'data' },
+      compose,
+      confirmedDeployment,
+      { kind: 'state role', source: 'conf', role: 'data' },
+      deployment,
+    ],
+  ),
+  "the user renames the new place after two moves of Docker's directory, and confirms another service": history(
+    {
+      api: { image: 'acme/app:store' },
+      sidecar: { volumesFrom: { kind: 'Compose container', service: 'web', isReadOnly: false } },
+    },
+    [mount('api', 'public')],
+    [
+      deployment,
+      { kind: 'move Docker directory', service: 'api', remainder: 'nothing' },
+      { kind: 'move Docker directory', service: 'api', remainder: 'copy' },
+      { kind: 'change lender', service: 'sidecar', lender: { kind: 'service', service: 'api', isReadOnly: false } },
+      deployment,
+    ],
+  ),
 };

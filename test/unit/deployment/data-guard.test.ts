@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { derived, planDerived } from './derived-sample.ts';
-import { asCopy, asData, data, filled, mounting, running, services, withRoles } from './path-sample.ts';
+import { asCopy, asData, copy, data, filled, mounting, running, services, withRoles } from './path-sample.ts';
 import { anonymous, serverWithVolume, db, onHosts, plan, prepare, type Sample } from './sample.ts';
 
 const local = (...names: string[]) => ({ 'contents -': ['/home/me/shop/data', ...names].join('\n') });
@@ -166,6 +166,16 @@ test.each<[string, Sample, object, string]>([
     `not the files that a has in ${data}/data. If it needs those on b,`,
   ],
   [
+    'in a directory from Compose that no link records',
+    {
+      services: { db: mounting('./data:/file:ro') },
+      running: running({ files: ['/opt/shop/data'], configFiles: '-' }),
+      sections: { 'data a': '/docker\npresent portolan-data/shop/data/x' },
+    },
+    {},
+    'gets a copy of ./data, and not the files that a has in /opt/shop/data',
+  ],
+  [
     'under a new mount',
     { ...asData, services: { db: mounting('./data:/file', '/srv/x:/file/x') } },
     {},
@@ -176,6 +186,37 @@ test.each<[string, Sample, object, string]>([
     refusal: '',
     warning: expect.stringContaining(text),
   });
+});
+
+test('a warning names an inner path from Compose that a service stops seeing when its copy becomes data', () => {
+  const warningWith = (db: object) => {
+    const reader = { name: 'shop-db-1', files: [copy], mounts: { '/www/x': '/opt/shop/data/x' } };
+    const writer = { name: 'shop-web-1', mounts: { '/x': '/opt/shop/data/x' } };
+    const sample = {
+      services: { db, web: mounting('./data/x:/x') },
+      running: { a: [reader, writer] },
+      confirm: ['db'],
+    };
+    const { refusal, warning } = planDerived(
+      withRoles(sample, { './data': 'data', './data/x': 'data' }, 'empty', 'empty'),
+    );
+    expect(refusal).toBe('');
+    return warning;
+  };
+  expect(warningWith(mounting('./data:/www'))).toContain(
+    `db on a no longer sees the data of ./data/x, which is in /opt/shop/data/x and not within ${data}/data. To keep it, mount that path too:\n  - ./data/x:/www/x`,
+  );
+  expect(warningWith(mounting('./data:/www', './data/x:/www/x'))).not.toContain('no longer sees');
+});
+
+test('the refusal of unknown content names the data on the host that its service leaves', () => {
+  const sample = {
+    services: { db: { ...services.db, ...onHosts('b') } },
+    running: running({ mounts: { '/file': '/opt/shop/former' } }),
+  };
+  expect(planDerived(withRoles(sample, {}, 'untracked')).refusal).toContain(
+    'db now keeps /file in /opt/shop/former on a.',
+  );
 });
 
 test('a refused move also names the read-only data that a confirmation would leave behind', () => {

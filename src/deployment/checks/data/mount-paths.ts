@@ -9,9 +9,11 @@ import type { Situation } from '../../input/situation.ts';
 import { type Finding, type Findings, reservation, warning } from '../finding.ts';
 import { detachmentAdvice } from './detachment.ts';
 import { keptLoansOf } from './kept-loans.ts';
+import { separatedPartsOf } from './separated-parts.ts';
 
 export function* warnOfMountPaths(situation: Situation, { targets }: Placement): Findings {
   for (const site of targets) {
+    yield* separatedPartsOf(situation, site).map(warning);
     const loans = keptLoansOf(situation, site);
     for (const text of new Set(loans.map((each) => each.text))) yield warning(text);
     if (loans.length > 0)
@@ -56,9 +58,11 @@ function movedInheritancesOf({
 export function pathEffectsOf(situation: Situation, placement: Placement): readonly string[] {
   const ofMoves = movedInheritancesOf(placement).filter(({ old }) => !old.holdsData);
   const ofLoans = placement.targets.flatMap((site) => keptLoansOf(situation, site));
+  const ofParts = placement.targets.flatMap((site) => separatedPartsOf(situation, site));
   // Only the image shows whether the former path stays too.
   const withImage = placement.targets.filter(({ host, service }) => host.images.has(service.image));
-  return [...new Set([...ofMoves, ...ofLoans, ...withImage.flatMap(newTargetsOf)].map(({ text }) => text))];
+  const texts = [...ofMoves, ...ofLoans, ...withImage.flatMap(newTargetsOf)].map(({ text }) => text);
+  return [...new Set([...texts, ...ofParts])];
 }
 
 function newTargetsOf(site: Site): readonly Finding[] {

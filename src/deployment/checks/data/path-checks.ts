@@ -46,9 +46,9 @@ export function* checkRelativePaths(situation: Situation, placement: Placement):
 
 /** One refusal covers all such paths, so that its advice appears once. */
 export function* checkUnknownContents(placements: readonly Placement[]): Findings {
-  const all = placements.flatMap(({ service, targets: [site] }) =>
+  const all = placements.flatMap(({ service, targets: [site], leaving }) =>
     service.mounts.flatMap((mount) =>
-      site && mount.unknownContent ? { ...mount, ...mount.unknownContent, site } : [],
+      site && mount.unknownContent ? { ...mount, ...mount.unknownContent, site, leaving } : [],
     ),
   );
   if (all.length === 0) return;
@@ -66,13 +66,15 @@ export function* checkUnknownContents(placements: readonly Placement[]): Finding
           `\nIf ${relativePath} is data, ${other.site.service.name} also needs the host of ${site.service.name}:\n  ${hostsLine([site])}`,
       ),
   );
-  const inUse = firstUses.flatMap(({ target, site }) =>
-    mountsOf(site)
-      .filter((each) => each.target === target && each.holdsData)
-      .map(
-        ({ source }) =>
-          `\n${site.service.name} now keeps ${target} in ${source} on ${site.host.name}. To keep that data, restore its previous mount instead.`,
-      ),
+  const inUse = firstUses.flatMap(({ target, site, leaving }) =>
+    [site, ...leaving].flatMap((present) =>
+      mountsOf(present)
+        .filter((each) => each.target === target && each.holdsData)
+        .map(
+          ({ source }) =>
+            `\n${site.service.name} now keeps ${target} in ${source} on ${present.host.name}. To keep that data, restore its previous mount instead.`,
+        ),
+    ),
   );
   const commands = new Set<string>();
   for (const {

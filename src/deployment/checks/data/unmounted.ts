@@ -1,11 +1,21 @@
 /** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
 import { formatList } from '../../../views/index.ts';
-import { dataLocationOf, isMountedBy, isNamedVolume, locationOf, stateOf } from '../../decisions/data/places.ts';
+import {
+  dataLocationOf,
+  isMountedBy,
+  isNamedVolume,
+  locationOf,
+  mayHaveNestedFiles,
+  type Place,
+  stateOf,
+} from '../../decisions/data/places.ts';
 import { isCopy } from '../../decisions/paths/copies.ts';
+import { endsLike } from '../../decisions/paths/relative-paths.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
 import { roleLine } from '../../input/block.ts';
 import { isDataName, overlap, pathWithin } from '../../input/data-names.ts';
+import { linkedPathOf } from '../../input/hosts.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Findings, warning } from '../finding.ts';
@@ -34,18 +44,39 @@ function coveredPart({ service, host, containers }: Site, mount: Mount): string 
   return `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`;
 }
 
-/** The data outlives its containers, as after `remove`. A service that starts on a new host may have left it on another one. */
-function dataBehindCopy({ service, sites }: Placement, site: Site, mount: Mount): string | undefined {
-  const { isCopied, dataName, relativePath, target } = mount;
+function dataBehindCopy(placement: Placement, site: Site, mount: Mount): string | undefined {
+  const { isCopied, dataName, relativePath } = mount;
   if (!isCopied || dataName === undefined) return undefined;
+  const place = unrecordedPlaceOf(site, mount, dataName) ?? remainingPlaceOf(placement, site, mount, dataName);
+  if (place === undefined) return undefined;
+  const remedy = place.host === site.host ? 'To mount those' : `If it needs those on ${site.host.name}`;
+  return `${site.service.name} gets a copy of ${relativePath}, and not the files that ${place.host.name} has in ${place.location}. ${remedy}, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
+}
+
+/**
+ * No link can record a directory from `docker compose up` if the host has data under its name or within it. The comparison
+ * of the mounts then takes it for an absolute path that has left the file.
+ */
+function unrecordedPlaceOf({ host, containers }: Site, mount: Mount, dataName: string): Place | undefined {
+  const hasData = host.volumes.has(dataName) || mayHaveNestedFiles(host, dataName);
+  if (!hasData || linkedPathOf(host, dataName) !== undefined) return undefined;
+  const old = containers
+    .flatMap(({ isDeployed, mounts }) => (isDeployed ? mounts : []))
+    .find(
+      ({ target, source, isReadOnly }) =>
+        target === mount.target && isReadOnly && endsLike(source, mount.relativePath!),
+    );
+  return old && { host, location: old.location };
+}
+
+/** The data outlives its containers, as after `remove`. A service that starts on a new host may have left it on another one. */
+function remainingPlaceOf({ sites }: Placement, site: Site, mount: Mount, dataName: string): Place | undefined {
   for (const { host, containers } of site.containers.length === 0 ? [site, ...sites] : [site]) {
     const location = dataLocationOf(host, dataName);
     const isKnown = containers.some(({ mounts }) =>
-      mounts.some((each) => each.location === location || (each.target === target && isCopy(each))),
+      mounts.some((each) => each.location === location || (each.target === mount.target && isCopy(each))),
     );
-    if (location === undefined || isKnown) continue;
-    const remedy = host === site.host ? 'To mount those' : `If it needs those on ${site.host.name}`;
-    return `${service.name} gets a copy of ${relativePath}, and not the files that ${host.name} has in ${location}. ${remedy}, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
+    if (location !== undefined && !isKnown) return { host, location };
   }
   return undefined;
 }
