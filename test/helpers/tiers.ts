@@ -37,6 +37,7 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'unit/cluster/server/ca/',
     'unit/public-interface/',
     // These force garbage collections, which take seconds in a worker that has run hundreds of files.
+    'unit/agent/service-view/retained-memory.',
     'unit/base/codec/msgpack/retained-memory.',
     'unit/base/lib/memory/flatten-string.',
     // These represent the suites that belong to the release tier.
