@@ -164,6 +164,18 @@ export const excuses: readonly Excuse[] = [
       (deployment.isConfirmed || commands.some((each) => each.includes('COPYFILE_DISABLE'))),
   },
   {
+    name: 'the takeover has warned that an upload would take the place of an adopted path after a removal, and a remedy copies it',
+    faults: ['A remedy has hidden a marker'],
+    applies: ({ marker, removal, commands }) =>
+      marker.seenIn.hostPath.startsWith('/srv/') &&
+      mentions(removal, [marker.seenIn.hostPath]) &&
+      commands.some(
+        (each) =>
+          each.includes('COPYFILE_DISABLE') &&
+          each.includes(`${marker.seenIn.hostPath.replace('/srv/shop', '')}:/data`),
+      ),
+  },
+  {
     name: 'a removal had already detached the mount, and no container is left with which a refusal could compare the file',
     faults: ['A confirmation has hidden a marker that the refusal did not name'],
     applies: ({ removal }) => removal !== '',

@@ -51,6 +51,10 @@ export class Places {
   }
 }
 
+/** A link may give Docker's directory two names. */
+const withoutDockerDirectory = (text: string): string => text.replaceAll(/\/\S+(?=\/portolan-data\/)/g, '');
+
 /** A file that has its own mount is copied alone, into a directory whose other files stay as they are. */
 const getsMountedFile = ({ path }: Place, command: string): boolean =>
-  command.includes(`-i -u 0 -v ${path}:/data`) && / -C \/data \.\/\S/.test(command);
+  withoutDockerDirectory(command).includes(`-i -u 0 -v ${withoutDockerDirectory(path)}:/data`) &&
+  / -C \/data \.\/\S/.test(command);

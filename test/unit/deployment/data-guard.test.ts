@@ -176,6 +176,12 @@ test.each<[string, Sample, object, string]>([
     'gets a copy of ./data, and not the files that a has in /opt/shop/data',
   ],
   [
+    'that has the name of a directory from Compose',
+    { services, running: running({ mounts: { '/file': '/opt/shop/data' } }), sections: filled },
+    { './data': 'data' },
+    `db gets /opt/shop/data for ./data, and not the files that a has in ${data}/data. A deployment after a removal`,
+  ],
+  [
     'under a new mount',
     { ...asData, services: { db: mounting('./data:/file', '/srv/x:/file/x') } },
     {},

@@ -251,8 +251,11 @@ function lossByRelocation(change: ComparedChange, before: Contents, after: Conte
       `Stop it, and deploy again:${formatCommand(stopSteps(host, [container]))}`,
     );
   }
-  // The listing omits the inner mounts, whose files would end the command.
-  const hasInnerFiles = [...successor.host.filledVolumes].some((name) => pathWithin(next.source, name) !== undefined);
+  // The listing omits the inner mounts, whose files and links would end the command.
+  const { filledVolumes, dataLinks } = successor.host;
+  const hasInnerFiles = [...filledVolumes, ...dataLinks.keys()].some(
+    (name) => pathWithin(next.source, name) !== undefined,
+  );
   const isEmpty = after.names.length === 0 && !hasInnerFiles;
   const reason = isEmpty ? 'The new place is empty.' : 'The files in the two places differ.';
   if (isSameHost && old.source !== next.source && next.statedRole === undefined)

@@ -2,14 +2,17 @@
 import { isBeneathTmpfs } from '../../decisions/data/changes.ts';
 import { inheritedSourcesOf } from '../../decisions/data/inheritance.ts';
 import { hasSource } from '../../decisions/data/places.ts';
+import { isCopy } from '../../decisions/paths/copies.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
+import { pathWithin } from '../../input/data-names.ts';
 import type { Container, ContainerMount } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Finding, type Findings, reservation, warning } from '../finding.ts';
 import { detachmentAdvice } from './detachment.ts';
 import { keptLoansOf } from './kept-loans.ts';
 import { separatedPartsOf } from './separated-parts.ts';
+import { coveredPartsOf } from './unmounted.ts';
 
 export function* warnOfMountPaths(situation: Situation, { targets }: Placement): Findings {
   for (const site of targets) {
@@ -58,7 +61,7 @@ function movedInheritancesOf({
 export function pathEffectsOf(situation: Situation, placement: Placement): readonly string[] {
   const ofMoves = movedInheritancesOf(placement).filter(({ old }) => !old.holdsData);
   const ofLoans = placement.targets.flatMap((site) => keptLoansOf(situation, site));
-  const ofParts = placement.targets.flatMap((site) => separatedPartsOf(situation, site));
+  const ofParts = placement.targets.flatMap((site) => [...separatedPartsOf(situation, site), ...coveredPartsOf(site)]);
   // Only the image shows whether the former path stays too.
   const withImage = placement.targets.filter(({ host, service }) => host.images.has(service.image));
   const texts = [...ofMoves, ...ofLoans, ...withImage.flatMap(newTargetsOf)].map(({ text }) => text);
@@ -108,8 +111,14 @@ function* warnOfNewTarget({ service, host }: Site, container: Container, old: Co
   if (service.mounts.some(({ target }) => target === old.target)) return;
   // A mount that was passed on ends with the image that has declared its path.
   const wasInherited = host.initialImages.get(container.imageId)?.volumes.includes(old.target) ?? false;
+  // The further mount of data within a copy ends with that copy.
+  const contains = ({ target }: Pick<ContainerMount, 'target'>): boolean =>
+    pathWithin(target, old.target) !== undefined;
+  const wasInCopy = container.mounts.filter(isCopy).some(contains) && !service.mounts.some(contains);
   const isNewTarget = (target: string): boolean =>
-    wasInherited || !container.mounts.some((each) => each.target === target && each.location === old.location);
+    wasInherited ||
+    wasInCopy ||
+    !container.mounts.some((each) => each.target === target && each.location === old.location);
   const moved = service.mounts.find((mount) => hasSource(host, mount, old) && isNewTarget(mount.target));
   if (moved === undefined) return;
   yield warning(

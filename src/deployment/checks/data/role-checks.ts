@@ -1,4 +1,5 @@
 /** Checks the stated roles of relative paths, and warns where a role has an effect that the user may not expect. */
+import { posix } from 'node:path';
 import { formatFullList, shellQuote } from '../../../views/index.ts';
 import { locationOf } from '../../decisions/data/places.ts';
 import type { Copies } from '../../decisions/paths/copies.ts';
@@ -63,11 +64,16 @@ function* warnOfUnseenCopies(placements: readonly Placement[]): Findings {
   );
   for (const { name, mounts } of services) {
     const outers = mounts.filter((each) => (each.data ?? each.existing) && !each.statedRole && !each.localContent);
-    for (const { dataName: outer = '', relativePath } of outers) {
+    for (const { dataName: outer = '', relativePath, target } of outers) {
       for (const [dataName = '', inner] of copied) {
-        if (pathWithin(outer, dataName) === undefined || mounts.some((each) => each.dataName === dataName)) continue;
+        const part = pathWithin(outer, dataName);
+        if (part === undefined) continue;
+        const path = posix.join(target, part);
+        const own = mounts.filter((each) => each.dataName === dataName);
+        if (own.some((each) => each.target === path)) continue;
+        const [place, remedy] = own.length === 0 ? ['', 'Mount that path too'] : [` at ${path}`, 'Mount it there too'];
         yield warning(
-          `${relativePath} is data on its host, so ${name} does not get your ${inner.relativePath}. Mount that path too, or state the role:\n  ${roleLine('data', relativePath!)}`,
+          `${relativePath} is data on its host, so ${name} does not get your ${inner.relativePath}${place}. ${remedy}, or state the role:\n  ${roleLine('data', relativePath!)}`,
         );
       }
     }

@@ -21,15 +21,27 @@ import type { Situation } from '../../input/situation.ts';
 import { type Findings, warning } from '../finding.ts';
 
 export function* warnOfUnmountedData(situation: Situation, placement: Placement): Findings {
-  const { service, targets } = placement;
-  for (const site of targets) {
-    const current = new Set(site.containers.flatMap(({ mounts }) => mounts.map(({ target }) => target)));
-    for (const mount of service.mounts) {
-      const texts = [dataBehindCopy(placement, site, mount)];
-      if (!current.has(mount.target)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
+  for (const site of placement.targets) {
+    for (const mount of site.service.mounts) {
+      const texts = [dataBehindCopy(placement, site, mount), dataBehindAdoption(site, mount)];
+      if (isNewMount(site, mount)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
       yield* texts.filter((text) => text !== undefined).map(warning);
     }
   }
+}
+
+export const coveredPartsOf = (site: Site): readonly string[] =>
+  site.service.mounts.filter((mount) => isNewMount(site, mount)).flatMap((mount) => coveredPart(site, mount) ?? []);
+
+const isNewMount = ({ containers }: Site, mount: Mount): boolean =>
+  !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));
+
+/** Such data has the name under which a link would record the directory from `docker compose up`. */
+function dataBehindAdoption({ service, host, containers }: Site, mount: Mount): string | undefined {
+  const { existing, dataName, source, relativePath } = mount;
+  if (existing === undefined || dataName === undefined || !host.filledVolumes.has(dataName)) return undefined;
+  if (containers.some((each) => each.isDeployed && isMountedBy({ containers: [each] }, source))) return undefined;
+  return `${service.name} gets ${source} for ${relativePath}, and not the files that ${host.name} has in ${host.dataRoot}/${dataName}. A deployment after a removal would use those instead. To prevent that, write ${source} in the file.`;
 }
 
 /** A new mount within another one covers what that has there. */
