@@ -51,10 +51,10 @@ export class Places {
   }
 }
 
-/** A link may give Docker's directory two names. */
-const withoutDockerDirectory = (text: string): string => text.replaceAll(/\/\S+(?=\/portolan-data\/)/g, '');
+/** A link may give a relative path two names: after a takeover, and after a move of Docker's directory. */
+const withRelativePaths = (text: string): string => text.replaceAll(/(?:\/\S+\/portolan-data|\/srv)\/[^/\s]+/g, '.');
 
 /** A file that has its own mount is copied alone, into a directory whose other files stay as they are. */
 const getsMountedFile = ({ path }: Place, command: string): boolean =>
-  withoutDockerDirectory(command).includes(`-i -u 0 -v ${withoutDockerDirectory(path)}:/data`) &&
+  withRelativePaths(command).includes(`-i -u 0 -v ${withRelativePaths(path)}:/data`) &&
   / -C \/data \.\/\S/.test(command);

@@ -778,4 +778,31 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  'volumes_from is redirected to a service that has another mount within the same directory': history(
+    {
+      web: { image: 'acme/app:store' },
+      sidecar: { volumesFrom: { kind: 'service', service: 'web', isReadOnly: false } },
+    },
+    [mount('web', 'public'), mount('api', 'public'), mount('api', 'public/uploads')],
+    [
+      compose,
+      { kind: 'rename source', source: 'public/uploads' },
+      deployment,
+      { kind: 'change lender', service: 'sidecar', lender: { kind: 'service', service: 'api', isReadOnly: true } },
+      deployment,
+    ],
+  ),
+  'a file is copied into its outdated directory through the link to an adopted one': history(
+    {},
+    [mount('api', 'conf'), mount('web', 'conf/site.ini'), mount('api', 'conf/site.ini', { isReadOnly: true })],
+    [
+      { kind: 'empty', source: 'conf/site.ini' },
+      compose,
+      deployment,
+      { kind: 'move application' },
+      deployment,
+      { kind: 'move service', service: 'api' },
+      deployment,
+    ],
+  ),
 };

@@ -1,5 +1,5 @@
 /** Finds the borrowers that would keep a volume which their lender gives up, so that the two no longer share their data. */
-import { lenderMountAt } from '../../decisions/data/borrowing.ts';
+import { lenderMountsOf } from '../../decisions/data/borrowing.ts';
 import { isInherited } from '../../decisions/data/inheritance.ts';
 import { hasSource } from '../../decisions/data/places.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
@@ -17,7 +17,7 @@ export function keptLoansOf(situation: Situation, site: Site): readonly KeptLoan
   const { service, host, containers } = site;
   const inherited = containers.flatMap(({ mounts }) => mounts).filter((old) => old.holdsData && isInherited(site, old));
   return inherited.flatMap((old) => {
-    const lent = lenderMountAt(situation, service, old.target);
+    const lent = lenderMountsOf(situation, service).find(({ mount }) => mount.target === old.target);
     if (lent === undefined || lent.mount.source === '' || hasSource(host, lent.mount, old)) return [];
     const text = `${service.name} on ${host.name} keeps ${old.location} at ${old.target}, although ${lent.lender} has another mount there, because its image has a VOLUME at that path. The two do not share their files. To give ${service.name} the mount of ${lent.lender}, run this command and deploy again. It deletes no volume, but ${service.name} is down until then:${removalCommand(host, containers)}`;
     return { old, text };

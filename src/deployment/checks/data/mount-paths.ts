@@ -61,7 +61,10 @@ function movedInheritancesOf({
 export function pathEffectsOf(situation: Situation, placement: Placement): readonly string[] {
   const ofMoves = movedInheritancesOf(placement).filter(({ old }) => !old.holdsData);
   const ofLoans = placement.targets.flatMap((site) => keptLoansOf(situation, site));
-  const ofParts = placement.targets.flatMap((site) => [...separatedPartsOf(situation, site), ...coveredPartsOf(site)]);
+  const ofParts = placement.targets.flatMap((site) => [
+    ...separatedPartsOf(situation, site),
+    ...coveredPartsOf(situation, site),
+  ]);
   // Only the image shows whether the former path stays too.
   const withImage = placement.targets.filter(({ host, service }) => host.images.has(service.image));
   const texts = [...ofMoves, ...ofLoans, ...withImage.flatMap(newTargetsOf)].map(({ text }) => text);

@@ -1,5 +1,6 @@
 /** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
 import { formatList } from '../../../views/index.ts';
+import { lenderMountsOf } from '../../decisions/data/borrowing.ts';
 import {
   dataLocationOf,
   isMountedBy,
@@ -22,16 +23,23 @@ import { type Findings, warning } from '../finding.ts';
 
 export function* warnOfUnmountedData(situation: Situation, placement: Placement): Findings {
   for (const site of placement.targets) {
+    yield* coveredPartsOf(situation, site).map(warning);
     for (const mount of site.service.mounts) {
       const texts = [dataBehindCopy(placement, site, mount), dataBehindAdoption(site, mount)];
-      if (isNewMount(site, mount)) texts.push(coveredPart(site, mount), dataUnderOtherName(situation, site, mount));
+      if (isNewMount(site, mount)) texts.push(dataUnderOtherName(situation, site, mount));
       yield* texts.filter((text) => text !== undefined).map(warning);
     }
   }
 }
 
-export const coveredPartsOf = (site: Site): readonly string[] =>
-  site.service.mounts.filter((mount) => isNewMount(site, mount)).flatMap((mount) => coveredPart(site, mount) ?? []);
+export function coveredPartsOf(situation: Situation, site: Site): readonly string[] {
+  const { service } = site;
+  const lent = lenderMountsOf(situation, service)
+    .map(({ mount }) => mount)
+    .filter((mount) => !service.mounts.some(({ target }) => target === mount.target));
+  const added = [...service.mounts, ...lent].filter((mount) => isNewMount(site, mount));
+  return added.flatMap((mount) => coveredPart(site, mount) ?? []);
+}
 
 const isNewMount = ({ containers }: Site, mount: Mount): boolean =>
   !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));

@@ -37,17 +37,15 @@ export function isLentByService(situation: Situation, { service, host }: Borrowe
   });
 }
 
-/** Returns the mount that the file gives a lending service at a path. The report of a rollout may lack its settings. */
-export function lenderMountAt(
-  { project, request }: Situation,
-  borrower: Service,
-  target: string,
-): { readonly lender: string; readonly mount: Mount } | undefined {
-  for (const lender of request.service === undefined ? lendersOf(borrower).services : []) {
-    const mount = project.services.get(lender)?.mounts.find((each) => each.target === target);
-    if (mount !== undefined) return { lender, mount };
-  }
-  return undefined;
+interface LenderMount {
+  readonly lender: string;
+  readonly mount: Mount;
+}
+
+/** Returns the mounts that the file gives the lending services. The report of a rollout may lack their settings. */
+export function lenderMountsOf({ project, request }: Situation, borrower: Service): readonly LenderMount[] {
+  const lenders = request.service === undefined ? lendersOf(borrower).services : [];
+  return lenders.flatMap((lender) => (project.services.get(lender)?.mounts ?? []).map((mount) => ({ lender, mount })));
 }
 
 export const isLentByContainer = ({ service, host }: Borrower, mount: ContainerMount): boolean =>
