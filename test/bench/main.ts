@@ -1,9 +1,10 @@
 /**
- * `npm run bench` compares Portolan with Consul in about ten minutes, and updates the benchmark page.
+ * `npm run bench` compares Portolan with Consul in about four minutes, and updates the benchmark page.
  * - `--node PATH` runs the agent with another Node.js binary, and can be repeated.
- * - `--quick` runs a two-minute smoke test.
+ * - `--quick` runs a smoke test.
  * - `--former PATH` adds the `dist/portolan.js` of another build to the table in the console.
  * - `--only registration,memory,churn,start,agent-responses,catalog-responses,acl-responses,peer` selects measurements.
+ *   `peer` adds reads, blocking queries and large catalogs to the comparison with Consul, and takes 15 minutes.
  *   `--only clients` runs the rows of `peer` that measure a client of a Consul server, in about a minute.
  * - `--record NAME` names the report in results/. The default, `latest`, is not committed.
  */
@@ -36,7 +37,8 @@ const measurements: Readonly<Record<string, Measurement>> = {
   'agent-responses': { measure: measureAgentResponses, needsEngine: false },
   'catalog-responses': { measure: measureCatalogResponses, needsEngine: false },
   'acl-responses': { measure: measureAclResponses, needsEngine: false },
-  peer: { measure: compareWithConsul, needsEngine: false },
+  published: { measure: (context) => compareWithConsul(context, 'published'), needsEngine: false },
+  peer: { measure: (context) => compareWithConsul(context, 'all'), needsEngine: false },
   clients: { measure: (context) => compareWithConsul(context, 'clients'), needsEngine: false },
 };
 
@@ -49,7 +51,7 @@ const { values } = parseArgs({
     record: { type: 'string', default: 'latest' },
   },
 });
-const wanted = (values.only ?? ['peer']).flatMap((names) => names.split(','));
+const wanted = (values.only ?? ['published']).flatMap((names) => names.split(','));
 const unknown = wanted.find((name) => measurements[name] === undefined);
 if (unknown !== undefined) {
   process.stderr.write(

@@ -81,10 +81,13 @@ export interface ComparisonSection extends Section {
   readonly comparisons?: readonly FigureComparison[];
 }
 
-/** @param scope `clients` measures only the client agents of a Consul server. */
+/**
+ * @param scope `published` measures the figures of the benchmark page, and `clients` only the client agents of a Consul
+ * server.
+ */
 export async function compareWithConsul(
   context: Context,
-  scope: 'all' | 'clients' = 'all',
+  scope: 'all' | 'published' | 'clients',
 ): Promise<ComparisonSection> {
   const consul = consulOrReason(context.root);
   const title = 'Portolan and Consul';
@@ -100,40 +103,48 @@ export async function compareWithConsul(
   const scale = context.quick ? quick : complete;
   const measurements = new Measurements();
   const { note } = measurements;
-  if (scope === 'all') {
+  if (scope !== 'clients') {
     await measureStarts(subjects, port, scale, note);
     await measureRegistrations(subjects, port, scale, note);
     await measureDev(subjects, scale, note);
+    await measureWrites(subjects, 3, port, scale, note);
+  }
+  if (scope !== 'published') await measureClients(subjects, consul, scale, note);
+  if (scope === 'all') {
+    await measureBlockingQueries(subjects, scale, note);
     await measureServers(subjects, scale, note);
     await measureWithAcls(subjects, scale, note);
-  }
-  await measureClients(subjects, consul, scale, note);
-  if (scope === 'all') {
     for (const subject of subjects) await measureGrowth(subject, port, scale, note);
-    for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
+    await measureWrites(subjects, 1, port, scale, note);
   }
-  const method = [
-    'Both programs use the same configuration, run in alternating rounds, and share the machine with the load ' +
-      'generators (wrk and dnsperf) over loopback. Servers have their log on disk. `NODE_EXTRA_CA_CERTS` is not set. ' +
-      'Each figure of a repeated measurement is a median.',
-    '',
-    '- **Registration:** Each program runs one server and two client agents. The time runs from the request that ' +
-      'registers a new service without a check on one client agent to the first DNS answer of the other. ' +
-      `${scale.registrations} registrations are measured, after ${warmUpRegistrations} that are not.`,
-    `- **Reads:** A load runs for ${scale.loadRounds} rounds of ${scale.loadS} s, or ${scale.rounds} rounds of ${longListS} s ` +
-      `for the list of the large catalog. A server has ${clientsOfServer} concurrent readers, and a client agent has ` +
-      `${clientsOfClient}. Health and DNS queries return five instances.`,
-    `- **Writes:** A load runs for ${scale.rounds} rounds of ${scale.writesS} s.`,
-    `- **Startup and CLI:** Each agent starts ${scale.starts} times, and each command runs ${scale.commands} times. ` +
-      'Consul has no `health` command, so it runs `members` instead.',
-    `- **Memory:** The figure is the resident set size. In development mode, Consul's includes ${registratorMb} MB for ` +
-      'gliderlabs/registrator.',
-  ].join('\n');
+  const method = methodOf(scale, scope !== 'published');
   const builds = ours.map(({ name }) => name);
   return {
     ...measurements.section(title, method, builds, consul.name),
     comparisons: measurements.compare(builds[0]!, consul.name),
   };
+}
+
+function methodOf(scale: Scale, hasReads: boolean): string {
+  const reads =
+    `- **Reads:** A load runs for ${scale.loadRounds} rounds of ${scale.loadS} s, or ${scale.rounds} rounds of ${longListS} s ` +
+    `for the list of the large catalog. A server has ${clientsOfServer} concurrent readers, and a client agent has ` +
+    `${clientsOfClient}. Health and DNS queries return five instances.`;
+  return [
+    'Both programs use the same configuration, run in alternating rounds, and share the machine with the load ' +
+      'generator over loopback. Servers have their log on disk. `NODE_EXTRA_CA_CERTS` is not set. ' +
+      'Each figure of a repeated measurement is a median.',
+    '',
+    '- **Registration:** Each program runs one server and two client agents. The time runs from the request that ' +
+      'registers a new service without a check on one client agent to the first DNS answer of the other. ' +
+      `${scale.registrations} registrations are measured, after ${warmUpRegistrations} that are not.`,
+    ...(hasReads ? [reads] : []),
+    `- **Writes:** wrk writes keys for ${scale.rounds} rounds of ${scale.writesS} s.`,
+    `- **Startup and CLI:** Each agent starts ${scale.starts} times, and each command runs ${scale.commands} times. ` +
+      'Consul has no `health` command, so it runs `members` instead.',
+    `- **Memory:** The figure is the resident set size. In development mode, Consul's includes ${registratorMb} MB for ` +
+      'gliderlabs/registrator.',
+  ].join('\n');
 }
 
 /** Runs `body` with all programs started, and stops them. */
@@ -171,6 +182,11 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
       note(idleMemoryFigure, subject.name, subject.residentBytes() / 1e6 + registrator);
     }
     await measureCommands(subjects, running, scale, note);
+  });
+}
+
+async function measureBlockingQueries(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
+  await withAll(subjects, {}, async (running) => {
     for (const subject of running) await fillFew(subject);
     for (const subject of alternating(running, scale.rounds)) {
       progress(`notifying ${scale.watchers} blocking queries: ${subject.name}`);

@@ -7,7 +7,7 @@ import type { Figure, FigureComparison } from './figures.ts';
 /** @param method the paragraphs that describe the method and the run. */
 export function publishComparison(method: string, comparisons: readonly FigureComparison[]): void {
   const rowsOf = (name: Figure['table']): FigureComparison[] => comparisons.filter(({ table }) => table === name);
-  const tables = (['reads', 'writes', 'latency', 'resources'] as const).map((name) => [
+  const tables = (['writes', 'resources'] as const).map((name) => [
     name,
     markdownTable({
       columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],

@@ -32,9 +32,7 @@ export interface Scale {
   readonly writesS: number;
 }
 
-/**
- * The full benchmark. It takes ten minutes for Portolan and Consul, and about five more for each additional program.
- */
+/** The full benchmark. */
 export const complete: Scale = {
   rounds: 3,
   loadRounds: 5,
@@ -52,7 +50,7 @@ export const complete: Scale = {
   writesS: 5,
 };
 
-/** A two-minute smoke test. */
+/** A smoke test. */
 export const quick: Scale = {
   rounds: 1,
   loadRounds: 1,

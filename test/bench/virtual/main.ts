@@ -12,7 +12,6 @@ import { bundle } from '../../helpers/agents/bundle.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type Client, debianClient } from '../../helpers/programs/clients.ts';
 import {
-  benchmarkPage,
   checkThresholds,
   count,
   describeMachine,
@@ -23,7 +22,6 @@ import {
   writeReport,
 } from '../support/report.ts';
 import { machineCpuMs } from '../support/cpu-time.ts';
-import { publishSections } from '../support/publish.ts';
 import { median, quantile } from '../support/stats.ts';
 import type { ChurnResult } from './churn-process.ts';
 
@@ -42,6 +40,7 @@ const targetRatio = 0.9;
 /** How much more a change may cost than with the fewest names. */
 const changeRatioMax = 1.5;
 const blockListLength = 50_000;
+const reports = join(import.meta.dirname, '../results');
 
 /** One run of wrk. */
 interface Run {
@@ -289,28 +288,24 @@ async function measureChanges(pid: number): Promise<Section> {
   };
 }
 
-async function publishConnections(haproxy: Client, loadAtStart: number): Promise<void> {
+async function reportConnections(haproxy: Client, loadAtStart: number): Promise<void> {
   const samples = await sampleConnections(haproxy);
   const section = describeConnections(samples);
   const privateSection = describePrivatePort(samples);
   for (const each of [section, privateSection]) printSection(each);
   if (isQuick) return;
   const command = 'npm run bench -- virtual --only-connections';
-  publishSections({ report: 'virtual-addresses', command, loadAtStart }, [
-    { section, page: benchmarkPage, marker: 'connections' },
-    { section: privateSection, page: benchmarkPage, marker: 'private-ports' },
-  ]);
+  writeReport(reports, 'virtual-addresses', describeMachine(loadAtStart), [section, privateSection], command);
   checkThresholds([section, privateSection]);
 }
 
-async function publishChanges(pid: number): Promise<void> {
+async function reportChanges(pid: number): Promise<void> {
   const loadAtStart = loadavg()[0]!;
   const section = await measureChanges(pid);
   printSection(section);
   if (isQuick) return;
-  const results = join(process.cwd(), 'test/bench/results');
   writeReport(
-    results,
+    reports,
     'virtual-changes',
     describeMachine(loadAtStart),
     [section],
@@ -331,8 +326,8 @@ try {
   );
   const lookUpServer = ['dig', '+short', '@127.0.0.1', '-p', '8600', 'consul.service.consul'];
   await waitUntil('the join', () => runIn(caller.netns, ...lookUpServer).then(Boolean, () => false), 120_000);
-  if (!skipsConnections) await publishConnections(haproxyProgram, loadavg()[0]!);
-  if (!skipsChanges) await publishChanges(pid);
+  if (!skipsConnections) await reportConnections(haproxyProgram, loadavg()[0]!);
+  if (!skipsChanges) await reportChanges(pid);
 } finally {
   await router.close();
   await Promise.all([caller.close(), target.close()]);
