@@ -8,6 +8,7 @@ import {
   unmountedVolumesOf,
   withImplicitMounts,
 } from './application.ts';
+import type { RunningMount } from './environment.ts';
 import type { Deployment, Location, Marker } from './oracle.ts';
 import { mentions } from './output.ts';
 
@@ -31,6 +32,8 @@ export interface Loss {
   readonly wasVisible: boolean;
   /** Whether the new container has it at its former path. */
   readonly isAtFormerPath: boolean;
+  /** The mounts of the new container. */
+  readonly mounts: readonly RunningMount[];
   readonly deployment: Deployment;
   /** The notices of a removal since the last deployment. */
   readonly removal: string;
@@ -70,6 +73,16 @@ export const excuses: readonly Excuse[] = [
         (each) => each.service === service && after.sources[each.source]!.name === path,
       );
       return !seenIn.isWritable && seenIn.volume === undefined && !isInFile;
+    },
+  },
+  {
+    name: "a read-only bind mount now has its source in Docker's new directory, and the former one may have been deleted",
+    faults: ['Compose would have kept a marker'],
+    applies: ({ marker: { seenIn }, mounts }) => {
+      const [root, name] = seenIn.hostPath.split('/portolan-data/');
+      const isMoved = ({ hostPath }: RunningMount): boolean =>
+        hostPath.endsWith(`/portolan-data/${name}`) && !hostPath.startsWith(`${root}/`);
+      return !seenIn.isWritable && seenIn.volume === undefined && name !== undefined && mounts.some(isMoved);
     },
   },
   {

@@ -153,6 +153,7 @@ export class Oracle {
       after: application,
       wasVisible: predecessor?.files.get(marker.path)?.includes(marker.line) === true,
       isAtFormerPath: successor.files.get(marker.path)?.includes(marker.line) === true,
+      mounts: successor.mounts,
       deployment,
       removal: this.#removal,
       commands: this.#commands,

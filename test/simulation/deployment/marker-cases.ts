@@ -805,4 +805,14 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  "a read-only path at an image's VOLUME gets another target after a move of Docker's directory": history(
+    { api: { image: 'acme/app:db' } },
+    [mount('api', 'db', { isReadOnly: true })],
+    [
+      deployment,
+      { kind: 'move Docker directory', service: 'api', remainder: 'copy' },
+      { kind: 'change target', mount: mount('api', 'db', { target: '/mnt/db-new', isReadOnly: true }) },
+      deployment,
+    ],
+  ),
 };
