@@ -3,10 +3,11 @@ import type { Role } from './application.ts';
 
 export const warningsOf = (output: string): readonly string[] => output.match(/\bWarning: .*(?:\n {2}.*)*/g) ?? [];
 
-/** Returns the warnings, the rows that say "starts empty", and the last line. All other lines are routine. */
+/** Returns the warnings, the rows that say that a place is new, and the final summary. All other lines are routine. */
 export function noticesOf(output: string): string {
   const lines = output.trimEnd().split('\n');
-  return [...warningsOf(output), ...lines.filter((line) => line.includes('starts empty')), lines.at(-1)].join('\n');
+  const newPlaces = lines.filter((line) => /starts empty|starts with the files that Git tracks/.test(line));
+  return [...warningsOf(output), ...newPlaces, lines.at(-1)].join('\n');
 }
 
 /** Whether a text has one of the names as a whole word. `./public/uploads` does not name `./public`. */

@@ -815,4 +815,25 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  'a service is renamed and moved, and its renamed path starts with the files that Git tracks': history(
+    { api: { image: 'acme/app:db' } },
+    [
+      mount('web', 'conf/site.ini', { isReadOnly: true }),
+      mount('api', 'conf/site.ini'),
+      mount('api', 'public/uploads'),
+    ],
+    [
+      { kind: 'edit', source: 'conf/site.ini', file: 'a' },
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      compose,
+      deployment,
+      { kind: 'rename service', service: 'api' },
+      { kind: 'move service', service: 'api' },
+      deployment,
+      { kind: 'rename source', source: 'public' },
+      { kind: 'commit', source: 'public' },
+      { kind: 'move service', service: 'web' },
+      deployment,
+    ],
+  ),
 };
