@@ -56,7 +56,8 @@ interface EverydayToken {
 
 const viewerRights = ['agent:read', 'node:read', 'service:read', 'intention:read', 'operator:read'];
 
-export const everydayTokens: Readonly<Record<EverydayTokenKind, EverydayToken>> = {
+// The annotation lets the bundler omit this table and the policies from the CLI's entry point, which does not use them.
+export const everydayTokens: Readonly<Record<EverydayTokenKind, EverydayToken>> = /* @__PURE__ */ (() => ({
   viewer: {
     file: 'viewer.token',
     description: 'Viewer (viewer.token)',
@@ -69,7 +70,7 @@ export const everydayTokens: Readonly<Record<EverydayTokenKind, EverydayToken>> 
     policies: [initialPolicies.view, initialPolicies.deploy],
     rights: [...viewerRights, 'service:write'],
   },
-};
+}))();
 
 export const adminTokenFile = 'admin.token';
 
