@@ -68,6 +68,15 @@ describe("if the borrower's image has a VOLUME at the borrowed path", () => {
   });
 });
 
+test('a tmpfs within a lent volume gets a warning only for its own service, and only with new settings', () => {
+  const warningWith = (isOutdated: boolean) => {
+    const { services } = sampleOf('db', {}, { tmpfs: ['/data/tmp'] });
+    return plan({ services, running: { a: [db, backup].map((each) => ({ ...each, isOutdated })) } }).warning;
+  };
+  expect(warningWith(false)).toBe('');
+  expect(warningWith(true).match(/hides from \w+/g)).toEqual(['hides from db']);
+});
+
 test('a renamed lender still provides its volume', () => {
   const { services, running } = sampleOf('main', { isOutdated: true });
   const renamed = { main: services['db']!, backup: services['backup']! };

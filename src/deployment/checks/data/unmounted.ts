@@ -36,13 +36,16 @@ export function coveredPartsOf(situation: Situation, site: Site): readonly strin
   const { service } = site;
   const lent = lenderMountsOf(situation, service)
     .map(({ mount }) => mount)
-    .filter((mount) => !service.mounts.some(({ target }) => target === mount.target));
+    .filter((mount) => mount.type !== 'tmpfs' && !service.mounts.some(({ target }) => target === mount.target));
   const added = [...service.mounts, ...lent].filter((mount) => isNewMount(site, mount));
   return added.flatMap((mount) => coveredPart(site, mount) ?? []);
 }
 
-const isNewMount = ({ containers }: Site, mount: Mount): boolean =>
-  !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));
+/** Docker does not list the key `tmpfs` among a container's mounts, so only changed settings suggest a new one. */
+function isNewMount({ containers }: Site, mount: Mount): boolean {
+  if (mount.type === 'tmpfs' && !containers.some(({ isOutdated }) => isOutdated)) return false;
+  return !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));
+}
 
 /** Such data has the name under which a link would record the directory from `docker compose up`. */
 function dataBehindAdoption({ service, host, containers }: Site, mount: Mount): string | undefined {
