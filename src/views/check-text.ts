@@ -69,11 +69,13 @@ export function summarizeOutput(check: DescribedCheck): string {
   return line ? shortenMiddle(line.trim(), summaryLengthMax) : describeSilentCheck(check);
 }
 
-/** Returns the output for a detail view. The body of a passing HTTP check is omitted unless it is one short line. */
+/** Returns the output for a detail view. The body of a passing HTTP check is omitted unless it is JSON or one short line. */
 export function displayedOutput({ Status, Output }: Pick<HealthCheck, 'Status' | 'Output'>): string {
   const [, statusLine, body = ''] = /^(HTTP \w+ \S+: \d{3} [^\n]*?) Output:(.*)/s.exec(Output) ?? [];
   if (statusLine === undefined || Status !== 'passing') return Output;
   const text = body.trim();
+  // A long body is truncated, so only its start can show that it is JSON.
+  if (/^[{[]/.test(text)) return Output;
   return text === '' || text.length > summaryLengthMax || /\n|<\//.test(text) ? statusLine : Output;
 }
 

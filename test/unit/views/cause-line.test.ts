@@ -160,6 +160,7 @@ test.each([
   ['passing', '<p>blog</p>', ''],
   ['passing', '', ''],
   ['passing', 'version 1', ' Output: version 1'],
+  ['passing', '{\n  "db": "up"\n}', ' Output: {\n  "db": "up"\n}'],
   ['critical', '<p>no database</p>', ' Output: <p>no database</p>'],
 ])('the details of a %s HTTP check with the body %j end with %j', (Status, body, end) => {
   const statusLine = 'HTTP GET http://10.0.0.1/: 200 OK';
