@@ -2,6 +2,7 @@
 import { isWithin } from '../deployment-model/file-system.ts';
 import {
   type Application,
+  isPath,
   lentTarget,
   mountedSourcesOf,
   type Source,
@@ -112,6 +113,14 @@ export const excuses: readonly Excuse[] = [
     name: "a move of Docker's directory had already taken the files from the container",
     faults: ['A remedy has hidden a marker'],
     applies: ({ wasVisible, removal, marker }) => !wasVisible && removal === '' && marker.seenIn.volume === undefined,
+  },
+  {
+    name: "that move has emptied a mount that stays, and no relative path is left for which the plan reads Docker's directory",
+    faults: ['A confirmation has hidden a marker that the refusal did not name'],
+    applies: ({ wasVisible, marker, mounts, after }) =>
+      !wasVisible &&
+      mounts.some(({ hostPath }) => hostPath === marker.seenIn.hostPath) &&
+      !mountedSourcesOf(after).some(isPath),
   },
   {
     name: 'after that move, the user has taken the new place for the outdated one, and has renamed it',

@@ -30,6 +30,20 @@ function history(
   };
 }
 
+/** Another service is refused meanwhile. */
+const inheritanceBesideMove = (otherMounts: readonly Mount[]): History =>
+  history(
+    { web: { image: 'acme/app:db' }, api: { image: 'acme/app:store' } },
+    [mount('api', 'store'), mount('web', 'db'), ...otherMounts],
+    [
+      deployment,
+      { kind: 'remove mount', mount: mount('web', 'db') },
+      { kind: 'rename source', source: 'store' },
+      { kind: 'move Docker directory', service: 'api', remainder: 'nothing' },
+      deployment,
+    ],
+  );
+
 export const markerCases: Readonly<Record<string, History>> = {
   'a move drops a volume, and the copy of another one stops the container': history(
     { api: { image: 'acme/app:db' } },
@@ -833,6 +847,28 @@ export const markerCases: Readonly<Record<string, History>> = {
       { kind: 'rename source', source: 'public' },
       { kind: 'commit', source: 'public' },
       { kind: 'move service', service: 'web' },
+      deployment,
+    ],
+  ),
+  "a path at an image's VOLUME leaves the file while Docker's directory moves": inheritanceBesideMove([
+    mount('api', 'conf'),
+  ]),
+  'the same happens to the last relative path of the file': inheritanceBesideMove([]),
+  'a confirmation after the refusal of one path would turn an adopted one into a copy': history(
+    { web: { image: 'acme/app:db' } },
+    [
+      mount('api', 'app.ini'),
+      mount('api', 'public', { isReadOnly: true }),
+      mount('web', 'conf'),
+      mount('web', 'public/uploads'),
+    ],
+    [
+      { kind: 'edit', source: 'conf', file: 'a' },
+      { kind: 'commit', source: 'conf' },
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      { kind: 'commit', source: 'public/uploads' },
+      compose,
+      { kind: 'move service', service: 'api' },
       deployment,
     ],
   ),

@@ -42,11 +42,21 @@ export function* nameUnexaminedMounts(situation: Situation, placement: Placement
   const { name } = placement.service;
   const changes = [...changesOf(situation, placement), ...undecidedChangesOf(situation, placement)];
   const mounts = new Set(changes.map(({ host, old }) => `${old.target} (${old.location} on ${host.name})`));
-  if (mounts.size === 0) return;
-  yield refusal(
-    `The next plan also examines whether ${name} keeps ${formatFullList([...mounts])}. A confirmation for ${name} would cover that too.`,
-  );
+  if (mounts.size > 0) {
+    yield refusal(
+      `The next plan also examines whether ${name} keeps ${formatFullList([...mounts])}. A confirmation for ${name} would cover that too.`,
+    );
+  }
+  const paths = copiedIfConfirmed(placement.service.mounts.filter((each) => each.refusal === undefined));
+  if (paths.length > 0)
+    yield refusal(
+      `A confirmation for ${name} would also replace the data of ${formatFullList(paths)} with a copy of your files.`,
+    );
 }
+
+const copiedIfConfirmed = (mounts: readonly Mount[]): readonly string[] => [
+  ...new Set(mounts.filter(({ isCopyIfConfirmed }) => isCopyIfConfirmed).map(({ relativePath }) => relativePath!)),
+];
 
 export function* guardData(situation: Situation, placement: Placement, all: readonly Placement[]): Findings {
   const refused = findRefusal(situation, placement, all);
@@ -162,9 +172,8 @@ function remoteDataOf(situation: Situation, placement: Placement, startsNow: boo
 
 /** The option covers the whole service, so it is recommended only if none of its mounts would lose data. */
 function confirmationAdvice({ workstation }: Situation, { service }: Placement, losses: readonly Loss[]): string {
-  const undecided = service.mounts.filter(({ isCopyIfConfirmed }) => isCopyIfConfirmed);
   const mayHaveArrived = losses.length > 0 && losses.every(({ arrival = 'empty' }) => arrival !== 'empty');
-  const paths = [...new Set(undecided.map(({ relativePath }) => relativePath!))];
+  const paths = copiedIfConfirmed(service.mounts);
   const roles = `A confirmation would also replace the data of ${formatFullList(paths)} with a copy of your files. State the roles of the other paths first:\n  ${roleLine('data', ...paths)}`;
   if (mayHaveArrived) {
     if (paths.length > 0) return roles;

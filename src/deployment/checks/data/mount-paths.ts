@@ -1,7 +1,7 @@
 /** Warns where a service keeps its volume, but the file has changed the path at which it is mounted. */
 import { isBeneathTmpfs } from '../../decisions/data/changes.ts';
 import { inheritedSourcesOf } from '../../decisions/data/inheritance.ts';
-import { hasSource } from '../../decisions/data/places.ts';
+import { hasSource, relocatedPathOf } from '../../decisions/data/places.ts';
 import { isCopy } from '../../decisions/paths/copies.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
@@ -16,7 +16,7 @@ import { coveredPartsOf } from './unmounted.ts';
 
 export function* warnOfMountPaths(situation: Situation, { targets }: Placement): Findings {
   for (const site of targets) {
-    yield* separatedPartsOf(situation, site).map(warning);
+    yield* [...separatedPartsOf(situation, site), ...relocatedInheritancesOf(site)].map(warning);
     const loans = keptLoansOf(situation, site);
     for (const text of new Set(loans.map((each) => each.text))) yield warning(text);
     if (loans.length > 0)
@@ -57,6 +57,18 @@ function movedInheritancesOf({
     );
 }
 
+/** Compose passes on the whole path of a directory, even if its files have moved with Docker's directory. */
+function relocatedInheritancesOf(site: Site): readonly string[] {
+  const { service, host, containers } = site;
+  const inherited = containers.flatMap((container) => inheritedSourcesOf(site, container));
+  const texts = inherited.flatMap((old) => {
+    const relocated = relocatedPathOf(host, old);
+    if (relocated === undefined) return [];
+    return `${service.name} still gets ${old.location} at ${old.target}. Docker's directory on ${host.name} has moved, so the data may be in ${relocated} instead.`;
+  });
+  return [...new Set(texts)];
+}
+
 /** Returns the warnings that a refusal must repeat, because none of its losses has them. */
 export function pathEffectsOf(situation: Situation, placement: Placement): readonly string[] {
   const ofMoves = movedInheritancesOf(placement).filter(({ old }) => !old.holdsData);
@@ -64,6 +76,7 @@ export function pathEffectsOf(situation: Situation, placement: Placement): reado
   const ofParts = placement.targets.flatMap((site) => [
     ...separatedPartsOf(situation, site),
     ...coveredPartsOf(situation, site),
+    ...relocatedInheritancesOf(site),
   ]);
   // Only the image shows whether the former path stays too.
   const withImage = placement.targets.filter(({ host, service }) => host.images.has(service.image));
