@@ -42,7 +42,6 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'unit/base/lib/memory/flatten-string.',
     // These represent the suites that belong to the release tier.
     'browser/applications.',
-    'browser/host.',
     'browser/pages.',
     'interop/auto-encrypt.',
     'interop/client-http.',
@@ -70,6 +69,8 @@ const prefixesOfTier: Readonly<Record<Tier, readonly string[]>> = {
     'engine/calls-by-name/split-compose.',
     'engine/check-warnings.',
     'engine/compatible-image.',
+    'engine/compose-traefik.',
+    'engine/connect-by-name.',
     'engine/container-dns-callers.',
     'engine/deployment/agent-upgrade.',
     'engine/deployment/changed-mount-path.',
