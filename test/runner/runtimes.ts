@@ -12,8 +12,16 @@ export const oldestMajor = 20;
 
 export const currentNode: Runtime = { path: process.execPath, major: parseInt(process.versions.node, 10) };
 
+/** Each lookup starts several processes, and a soak run asks once for each file. */
+const runtimesByMajor = new Map<number, Runtime>();
+
 /** Returns a version of Node.js, which is installed if necessary. */
 export function installedNode(major: number, env: NodeJS.ProcessEnv = {}): Runtime {
+  if (!runtimesByMajor.has(major)) runtimesByMajor.set(major, install(major, env));
+  return runtimesByMajor.get(major)!;
+}
+
+function install(major: number, env: NodeJS.ProcessEnv): Runtime {
   const args = ['test/helpers/with-node.sh', String(major), 'node', '-p', 'process.execPath'];
   const path = execFileSync('sh', args, {
     encoding: 'utf8',
