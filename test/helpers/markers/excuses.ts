@@ -11,7 +11,7 @@ import {
 } from './application.ts';
 import type { RunningMount } from './environment.ts';
 import type { Deployment, Location, Marker } from './oracle.ts';
-import { mentions } from './output.ts';
+import { commandsOf, mentions, serviceOf } from './output.ts';
 
 export type Fault =
   | 'Compose would have kept a marker'
@@ -102,6 +102,14 @@ export const excuses: readonly Excuse[] = [
     applies: (loss) =>
       hasChanged(loss, 'name') &&
       unmountedVolumesOf(loss.after, loss.marker.service).includes(loss.marker.location.mount.target),
+  },
+  {
+    name: 'a renamed service has dropped a mount, and the remedy has only stated the role of that path for another service',
+    faults: ['A remedy has hidden a marker'],
+    applies: (loss) =>
+      hasChanged(loss, 'name') &&
+      loss.next === undefined &&
+      loss.deployment.remedies.every((each) => serviceOf(each) === undefined && commandsOf(each).length === 0),
   },
   {
     name: 'a mount moves to the path of another one, and the remedy has copied the latter',

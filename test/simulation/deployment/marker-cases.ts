@@ -872,4 +872,14 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  'a renamed service drops a path that another one reads': history(
+    { sidecar: { volumesFrom: { kind: 'container', service: 'web', isReadOnly: false } } },
+    [mount('web', 'conf'), mount('api', 'conf', { isReadOnly: true })],
+    [
+      compose,
+      { kind: 'rename service', service: 'web' },
+      { kind: 'remove mount', mount: mount('web', 'conf') },
+      deployment,
+    ],
+  ),
 };
