@@ -166,6 +166,17 @@ export function keepsUndeclaredMount(found: Difference): boolean {
   );
 }
 
+/** Whether the service borrows volumes, and afterwards still has each one that the earlier release has taken for lost. */
+export function keepsBorrowedMounts(found: Difference): boolean {
+  const losses = [...found.before.matchAll(/^(\S+) on (\S+) keeps (\S+) in (\S+), /gm)];
+  const isKept = ([, service, host, target, source]: RegExpMatchArray): boolean =>
+    found.results[1].world
+      .host(host!)
+      .containersOf(service!)
+      .some(({ mounts }) => mounts.some((each) => each.target === target && each.source === source));
+  return 'volumes_from' in definitionOf(found) && losses.length > 0 && losses.every(isKept);
+}
+
 /** Whether a lifted refusal concerns a call that no dependency requires. It needs a warning if it would work on one host. */
 export function isGuessedCall(found: Difference): boolean {
   const [, from, to = '', obstacle = ''] =

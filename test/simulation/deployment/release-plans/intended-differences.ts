@@ -19,6 +19,7 @@ import {
   isGuessedCall,
   isLiftedRefusal,
   isNewRefusal,
+  keepsBorrowedMounts,
   keepsImage,
   keepsUndeclaredMount,
   confirmsService,
@@ -290,6 +291,11 @@ export const rows: readonly Row[] = [
         isChange(found, 'mounts', /^a new volume:/, /./) ||
         isChange(found, 'method', anyReplacement, /^(?:recreate in place|stop, try, then replace)$/)) &&
       keepsUndeclaredMount(found),
+  },
+  {
+    since: 'checkout',
+    reason: 'A service with volumes_from can be deployed again, because it keeps the volumes that it borrows.',
+    matches: (found) => isLiftedRefusal(found, /would no longer mount it/) && keepsBorrowedMounts(found),
   },
 ];
 
