@@ -34,6 +34,9 @@ export type HttpListener = (
 /** The error that Node.js emits for a malformed request. */
 export type HttpParseError = Error & { readonly code?: string; readonly reason?: string; readonly rawPacket?: unknown };
 
+/** The code with which Node's parser reports that the client has closed its side within a request. */
+export const incompleteCode = 'HPE_INVALID_EOF_STATE';
+
 /** The interval at which Node.js checks connections against `headersTimeoutMs` and `requestTimeoutMs`. */
 const timeoutCheckMs = 5_000;
 /** The idle time before TCP keep-alive probes start. */
@@ -194,7 +197,7 @@ export class Listeners {
         // If the client closes its side in the middle of a request, the error is reported here. Node's parser normally
         // reports it too, but not while the parser is paused because the client reads slowly.
         if (this.#pipelining?.isWithinRequest(socket))
-          this.onClientError(new Error('the request is incomplete'), socket);
+          this.onClientError(Object.assign(new Error('the request is incomplete'), { code: incompleteCode }), socket);
       });
     });
     // A client that half-closes after its last request still receives its responses.

@@ -6,7 +6,7 @@ import { notAllowed } from '../dispatch.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { percentDecode } from '../query-string.ts';
 import { empty, type Header, textType, withDefaultHeaders } from '../response.ts';
-import type { HttpParseError } from './listeners.ts';
+import { type HttpParseError, incompleteCode } from './listeners.ts';
 
 /** How long the connection stays open so that the client can read the error. */
 const lingerMs = 500;
@@ -69,6 +69,7 @@ function encodeHead(status: string, headers: readonly Header[]): Buffer {
 
 /** Returns the suffix that says why a request is malformed. It never repeats the request, which can hold a token. */
 function explanationOf({ code, reason }: HttpParseError, packet: string): string {
+  if (code === incompleteCode) return ': the request is incomplete';
   // A client of another protocol gets the same text as from Consul.
   if (code === 'HPE_INVALID_METHOD' && !/^.* HTTP\//.test(packet)) return '';
   if (code === 'HPE_INVALID_URL' || /^[A-Z]+ \/\S* [^\r\n]* HTTP\/1\.[01]\r?\n/.test(packet)) {
