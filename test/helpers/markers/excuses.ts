@@ -131,6 +131,15 @@ export const excuses: readonly Excuse[] = [
       !mountedSourcesOf(after).some(isPath),
   },
   {
+    name: "that move coincides with the end of an image's VOLUME, so the copied files are only at the path that the file states",
+    faults: ['A remedy has hidden a marker'],
+    applies: (loss) => {
+      const [, name] = loss.marker.seenIn.hostPath.split('/portolan-data/');
+      const hasCopy = loss.mounts.some(({ hostPath }) => hostPath.endsWith(`/portolan-data/${name}`));
+      return isImplicit(loss) && loss.next === undefined && hasCopy;
+    },
+  },
+  {
     name: 'after that move, the user has taken the new place for the outdated one, and has renamed it',
     faults: ['A marker was hidden silently', 'A confirmation has hidden a marker that the refusal did not name'],
     applies: ({ wasVisible, removal, commands }) =>
@@ -185,25 +194,6 @@ export const excuses: readonly Excuse[] = [
       const hasInnerPath = loss.before.mounts.some(({ source }) => source.startsWith(`${location.mount.source}/`));
       return hasChanged(loss, 'host') && !seenIn.isWritable && seenIn.hostPath.startsWith('/srv/') && hasInnerPath;
     },
-  },
-  {
-    name: 'a removal has said where an adopted path stays, and the user has confirmed or uploaded other files',
-    faults: ['A marker was hidden silently', 'A confirmation has hidden a marker that the refusal did not name'],
-    applies: ({ marker, removal, deployment, commands }) =>
-      mentions(removal, marker.location.names) &&
-      (deployment.isConfirmed || commands.some((each) => each.includes('COPYFILE_DISABLE'))),
-  },
-  {
-    name: 'the takeover has warned that an upload would take the place of an adopted path after a removal, and a remedy copies it',
-    faults: ['A remedy has hidden a marker'],
-    applies: ({ marker, removal, commands }) =>
-      marker.seenIn.hostPath.startsWith('/srv/') &&
-      mentions(removal, [marker.seenIn.hostPath]) &&
-      commands.some(
-        (each) =>
-          each.includes('COPYFILE_DISABLE') &&
-          each.includes(`${marker.seenIn.hostPath.replace('/srv/shop', '')}:/data`),
-      ),
   },
   {
     name: 'a removal had already detached the mount, and no container is left with which a refusal could compare the file',

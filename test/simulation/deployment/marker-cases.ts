@@ -882,4 +882,41 @@ export const markerCases: Readonly<Record<string, History>> = {
       deployment,
     ],
   ),
+  "a mount that Compose has passed on ends with its image while Docker's directory moves": history(
+    { api: { image: 'acme/app:db' } },
+    [mount('api', 'db')],
+    [
+      deployment,
+      { kind: 'change target', mount: mount('api', 'db', { target: '/mnt/db-new' }) },
+      deployment,
+      { kind: 'change image', service: 'api', image: plainImage },
+      { kind: 'move Docker directory', service: 'api', remainder: 'copy' },
+      deployment,
+    ],
+  ),
+  'a takeover renames a service with untracked files, and a removal follows another rename': history(
+    { api: { image: 'acme/app:rows-data' } },
+    [mount('api', 'conf')],
+    [
+      { kind: 'edit', source: 'conf', file: 'a' },
+      compose,
+      { kind: 'rename service', service: 'api' },
+      deployment,
+      { kind: 'rename service', service: 'api' },
+      { kind: 'remove' },
+      deployment,
+    ],
+  ),
+  'a takeover renames a service with untracked files, and the reader of an inner path is renamed later': history(
+    { api: { image: 'acme/app:rows-data' } },
+    [mount('web', 'public'), mount('api', 'public/uploads', { isReadOnly: true })],
+    [
+      { kind: 'edit', source: 'public/uploads', file: 'a' },
+      compose,
+      { kind: 'rename service', service: 'web' },
+      deployment,
+      { kind: 'rename service', service: 'api' },
+      deployment,
+    ],
+  ),
 };

@@ -1,12 +1,13 @@
 /** Warns where a service keeps its volume, but the file has changed the path at which it is mounted. */
 import { isBeneathTmpfs } from '../../decisions/data/changes.ts';
 import { inheritedSourcesOf } from '../../decisions/data/inheritance.ts';
-import { hasSource, relocatedPathOf } from '../../decisions/data/places.ts';
+import { hasSource, locationOf, relocatedPathOf } from '../../decisions/data/places.ts';
 import { isCopy } from '../../decisions/paths/copies.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { Site } from '../../decisions/placement/sites.ts';
 import { pathWithin } from '../../input/data-names.ts';
 import type { Container, ContainerMount } from '../../input/hosts.ts';
+import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type Finding, type Findings, reservation, warning } from '../finding.ts';
 import { detachmentAdvice } from './detachment.ts';
@@ -135,9 +136,13 @@ function* warnOfNewTarget({ service, host }: Site, container: Container, old: Co
     wasInherited ||
     wasInCopy ||
     !container.mounts.some((each) => each.target === target && each.location === old.location);
-  const moved = service.mounts.find((mount) => hasSource(host, mount, old) && isNewTarget(mount.target));
+  // After a move of Docker's directory, the same data has another location.
+  const isSameData = (mount: Mount): boolean =>
+    hasSource(host, mount, old) || (mount.data !== undefined && mount.source === old.source);
+  const moved = service.mounts.find((mount) => isSameData(mount) && isNewTarget(mount.target));
   if (moved === undefined) return;
+  const location = moved.data === undefined ? old.location : locationOf(host, moved);
   yield warning(
-    `${service.name} on ${host.name} gets ${old.location} at ${moved.target} instead of ${old.target}. It finds its files only if it looks for them at the new path.`,
+    `${service.name} on ${host.name} gets ${location} at ${moved.target} instead of ${old.target}. It finds its files only if it looks for them at the new path.`,
   );
 }

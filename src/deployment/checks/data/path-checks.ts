@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { formatFullList } from '../../../views/index.ts';
 import { isAbsentFile, mayHaveNestedFiles } from '../../decisions/data/places.ts';
+import { isResolvedTo } from '../../decisions/paths/relative-paths.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import { hostNames, hostsLine, type Site } from '../../decisions/placement/sites.ts';
 import { isError } from '../../decisions/severity.ts';
@@ -16,6 +17,12 @@ import { uploadCommand } from './copy-commands.ts';
 
 const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
   containers.flatMap(({ mounts }) => mounts);
+
+/** As data, such a path stays in the directory from `docker compose up`. An upload would replace it after a removal. */
+const isMountedByCompose = ({ service, host }: Site, relativePath: string): boolean =>
+  host.containers
+    .filter(({ project }) => project === service.project)
+    .some((container) => container.mounts.some(({ source }) => isResolvedTo(container, relativePath, source)));
 
 export function* checkRelativePaths(situation: Situation, placement: Placement): Findings {
   const { request } = situation;
@@ -77,13 +84,10 @@ export function* checkUnknownContents(placements: readonly Placement[]): Finding
     ),
   );
   const commands = new Set<string>();
-  for (const {
-    source,
-    dataName,
-    isFile = false,
-    site: { host },
-  } of firstUses) {
+  for (const { source, relativePath, dataName, isFile = false, site } of firstUses) {
+    const { host } = site;
     if (host.filledVolumes.has(dataName) || mayHaveNestedFiles(host, dataName)) continue;
+    if (isMountedByCompose(site, relativePath!)) continue;
     commands.add(uploadCommand(source, { host, location: posix.join(host.dataRoot ?? '', dataName), isFile }));
   }
   const upload =
