@@ -100,7 +100,8 @@ describe('failure detection', () => {
       const pool = new Pool(seed);
       const size = 6 + (seed % 15);
       const members = await pool.grow(size);
-      await pool.clock.advance(5_000 + seed * 37);
+      // The delay is bounded, because the seeds of a soak run have nine digits.
+      await pool.clock.advance(5_000 + ((seed * 37) % 40_000));
       const victim = members[seed % size]!;
       const rest = members.filter((member) => member !== victim);
       const startMs = pool.clock.monotonicMs();
