@@ -1,6 +1,7 @@
 // Replays commands recorded from Consul with the built program against one agent. The other two nodes of the recorded
 // cluster are registered as external nodes. Commands run in recording order, because each depends on the state that the
 // previous ones left. cli-acl.test.ts does the same with ACLs, and cli-pool.test.ts with a three-member pool.
+// @schedule light
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { aclCaptures } from './cli-acl-captures.ts';

@@ -28,8 +28,8 @@ function hostWith(definition: Definition, image: string): FakeHost {
   return host;
 }
 
-// Each kind takes about a hundred runs of the script. These two replace a container in opposite orders.
-const inCi = ['a stateless service', 'a volume with a rollback'];
+// Each kind takes about a hundred runs of the script. This one has data that an interruption could damage.
+const inCi = ['a volume with a rollback'];
 const inRelease = Object.keys(services).filter((name) => !inCi.includes(name));
 describe.each(inCi)('the deployment of %s', { timeout }, describeInterruptions);
 describe.each(inRelease)('the deployment of %s', { tags: 'release', timeout }, describeInterruptions);

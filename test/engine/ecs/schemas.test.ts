@@ -55,7 +55,7 @@ describe.skipIf(installation.status !== 0)('the files in ecs/', { timeout: timeo
     expect(validate('shellcheck', ['-'], read('user-data.sh'))).toBe('');
   });
 
-  test('the validators report misspelled names and values', () => {
+  test('the validators report misspelled names and values', { tags: 'release' }, () => {
     expect(lintTemplate(read('template.yaml').replace('ManagedDraining:', 'Draining:'))).toContain("'Draining'");
     const task = read('task-definition-host.json');
     expect(validateTask(task.replace('stopTimeout', 'stopTimeOut'))).toContain('stopTimeOut');

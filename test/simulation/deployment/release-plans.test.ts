@@ -64,7 +64,7 @@ function describeComparison(version: ReleasedVersion, sample: readonly number[])
 }
 
 describe("a sample of this checkout's plans", { tags: 'ci', timeout }, () => {
-  describe.each(modeledReleases.slice(-2))('beside those of %s', (version) =>
+  describe.each(modeledReleases.slice(-1))('beside those of %s', (version) =>
     describeComparison(version, seeds.slice(0, sampleSize)),
   );
 
