@@ -210,6 +210,15 @@ describe('stated data', () => {
     expect(mountsWith({ running: { a: [{ ...former, ...container }] } })).toEqual([`${data}/data:/file`]);
   });
 
+  test.each([
+    ['is not offered if a former service mounts the path', former, false],
+    ['is offered if only a one-off container mounts the path', { ...former, isOneOff: true }, true],
+  ])('an upload %s', (_, container, isOffered) => {
+    const { refusal } = planDerived(withPaths({ services, running: { a: [container] } }, 'untracked'));
+    expect(refusal).toContain('Data starts without your untracked files');
+    expect(refusal.includes('COPYFILE_DISABLE')).toBe(isOffered);
+  });
+
   test("prefers the service's own mount to that of a former service", () => {
     expect(mountsWith({ ...asData, running: { a: [former, ...asData.running.a] } })).toEqual([`${data}/data:/file`]);
   });
@@ -297,4 +306,15 @@ test('a misspelled role is refused in a block that has only paths', () => {
   expect(planDerived(sample, { paths: { './data': 'date', logs: 'data' } }).refusal).toContain(
     'must be "data" or "copy"',
   );
+});
+
+test('a new target of a backup of the data is not mistaken for a new target of the data', () => {
+  const backup = '/backup/portolan-data/shop/data';
+  const volumes = [...services.db.volumes, { type: 'bind', source: backup, target: '/new' }];
+  const sample = {
+    services: { db: { ...services.db, volumes } },
+    running: running({ mounts: { '/file': `${data}/data`, '/old': backup } }),
+    sections: filled,
+  };
+  expect(planDerived(withPaths(sample, 'absent')).warning).toContain(`gets ${backup} at /new instead of /old`);
 });

@@ -132,13 +132,13 @@ function* warnOfNewTarget({ service, host }: Site, container: Container, old: Co
   const contains = ({ target }: Pick<ContainerMount, 'target'>): boolean =>
     pathWithin(target, old.target) !== undefined;
   const wasInCopy = container.mounts.filter(isCopy).some(contains) && !service.mounts.some(contains);
-  const isNewTarget = (target: string): boolean =>
-    wasInherited ||
-    wasInCopy ||
-    !container.mounts.some((each) => each.target === target && each.location === old.location);
-  // After a move of Docker's directory, the same data has another location.
+  const isMounted = (location: string, target: string): boolean =>
+    container.mounts.some((each) => each.target === target && each.location === location);
+  const isNewTarget = (target: string): boolean => wasInherited || wasInCopy || !isMounted(old.location, target);
+  // After a move of Docker's directory, the same data has another location. A backup beside it also has the data's name.
   const isSameData = (mount: Mount): boolean =>
-    hasSource(host, mount, old) || (mount.data !== undefined && mount.source === old.source);
+    hasSource(host, mount, old) ||
+    (mount.data !== undefined && mount.source === old.source && !isMounted(locationOf(host, mount), mount.target));
   const moved = service.mounts.find((mount) => isSameData(mount) && isNewTarget(mount.target));
   if (moved === undefined) return;
   const location = moved.data === undefined ? old.location : locationOf(host, moved);

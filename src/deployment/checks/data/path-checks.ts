@@ -21,7 +21,7 @@ const mountsOf = ({ containers }: Pick<Site, 'containers'>): ContainerMount[] =>
 /** As data, such a path stays in the directory from `docker compose up`. An upload would replace it after a removal. */
 const isMountedByCompose = ({ service, host }: Site, relativePath: string): boolean =>
   host.containers
-    .filter(({ project }) => project === service.project)
+    .filter(({ project, isOneOff }) => project === service.project && !isOneOff)
     .some((container) => container.mounts.some(({ source }) => isResolvedTo(container, relativePath, source)));
 
 export function* checkRelativePaths(situation: Situation, placement: Placement): Findings {
