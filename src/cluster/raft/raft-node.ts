@@ -176,7 +176,7 @@ export class RaftNode {
     options.monitor?.onChange(() => node.#diskChanged());
     if (node.diskFailure !== undefined) node.#diskChanged();
     node.#applier.commit(core.commitIndex);
-    node.#schedule();
+    node.#schedule(options.clock.monotonicMs());
     node.#scheduleFileCheck();
     node.#snapshotter.start();
     return node;
@@ -527,6 +527,7 @@ export class RaftNode {
     this.#inbox.push(event);
     if (this.#stepping) return;
     this.#stepping = true;
+    const startMs = this.#options.clock.monotonicMs();
     try {
       for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
         const nowMs = this.#options.clock.monotonicMs();
@@ -541,7 +542,7 @@ export class RaftNode {
       this.#stepping = false;
     }
     this.#recordCommit();
-    this.#schedule();
+    this.#schedule(startMs);
     this.#updateFreshness();
   }
 
@@ -594,18 +595,20 @@ export class RaftNode {
     await lossFile.removeAcceptance(record);
   }
 
-  #schedule(): void {
+  /**
+   * Sets the timer for the next tick.
+   * @param sinceMs When the current step began. A pause of the process during the step makes the tick late too.
+   */
+  #schedule(sinceMs: number): void {
     if (this.#stopped !== undefined) return;
     const { clock } = this.#options;
     const dueMs = this.#core.dueMs;
     if (dueMs >= this.#timerDueMs) return;
     this.#timer?.cancel();
     this.#timerDueMs = dueMs;
-    const nowMs = clock.monotonicMs();
-    this.#timer = clock.after(Math.max(0, dueMs - nowMs), () => {
+    this.#timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
       this.#timerDueMs = Number.POSITIVE_INFINITY;
-      this.#step({ kind: 'tick', lateMs: clock.monotonicMs() - Math.max(dueMs, nowMs) });
-      this.#schedule();
+      this.#step({ kind: 'tick', dueMs: Math.max(dueMs, sinceMs) });
     });
   }
 

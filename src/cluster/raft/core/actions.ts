@@ -32,8 +32,8 @@ interface Proposal {
  * value.
  */
 export type RaftEvent =
-  /** `lateMs` is how long after its due time the timer fired. A large value means that this process was paused. */
-  | { readonly kind: 'tick'; readonly lateMs?: number }
+  /** `dueMs` is when the timer should have fired. A much later tick means that this process was paused. */
+  | { readonly kind: 'tick'; readonly dueMs?: number }
   /** The disk has failed or recovered. `failure` is why it cannot be written, or undefined after a recovery. */
   | { readonly kind: 'disk'; readonly failure: string | undefined }
   /** The entries after `keptIndex` can no longer be read. `configuration` is the one in effect at that index. */

@@ -290,7 +290,7 @@ export class RaftCore {
     this.#actions = [];
     switch (event.kind) {
       case 'tick':
-        this.#tick(event.lateMs ?? 0);
+        this.#tick(this.#nowMs - (event.dueMs ?? this.#nowMs));
         break;
       case 'disk':
         this.#diskChanged(event.failure);

@@ -26,6 +26,24 @@ test('a pause of all servers that is longer than the lease causes no election', 
   expect([leader.isLeaseHeld, leader.term]).toEqual([true, term]);
 });
 
+test('a pause causes no election at whichever reading of the clock it begins', async () => {
+  const electedAfter = [];
+  for (let readingsBefore = 0; readingsBefore < 100; readingsBefore++) {
+    const cluster = await bootstrapped('a', 'b', 'c');
+    const leader = await cluster.leader();
+    const { term } = leader;
+    await cluster.clock.advance(1_000);
+    const monotonicMs = cluster.clock.monotonicMs.bind(cluster.clock);
+    const pauseMs = 1.5 * raftOptions(1).leaderLeaseMs;
+    let readings = 0;
+    cluster.clock.monotonicMs = () => monotonicMs() + (readings++ < readingsBefore ? 0 : pauseMs);
+    await cluster.clock.advance(3_000);
+    expect(readings).toBeGreaterThan(readingsBefore);
+    if (!leader.isLeaseHeld || leader.term !== term) electedAfter.push(readingsBefore);
+  }
+  expect(electedAfter).toEqual([]);
+});
+
 describe('a single server', () => {
   test('a single server does nothing before it is bootstrapped', async () => {
     const cluster = new Cluster();

@@ -8,7 +8,7 @@ const { leaderLeaseMs, heartbeatTimeoutMs } = timing;
 function pause(server: DrivenCore, ms: number): void {
   const { dueMs } = server.core;
   server.nowMs += ms;
-  server.step({ kind: 'tick', lateMs: server.nowMs - dueMs });
+  server.step({ kind: 'tick', dueMs });
 }
 
 /** Delivers every tick on time for `ms`, while the given peers respond. */
