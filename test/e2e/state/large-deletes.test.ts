@@ -1,4 +1,5 @@
 // A recursive delete of very many keys needs no additional memory and does not disturb the cluster.
+// @schedule alone, because a leader that gets no CPU time after its pause would be replaced.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
