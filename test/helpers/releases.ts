@@ -17,6 +17,7 @@ const releaseCommits = {
   '0.6.0': '9fc065ba',
   '0.7.0': 'fe3e438e',
   '0.8.0': 'e213dde2',
+  '0.9.0': 'c92ac75c',
 } as const;
 const repository = join(import.meta.dirname, '../..');
 

@@ -293,7 +293,7 @@ export const rows: readonly Row[] = [
       keepsUndeclaredMount(found),
   },
   {
-    since: 'checkout',
+    since: '0.9.0',
     reason: 'A service with volumes_from can be deployed again, because it keeps the volumes that it borrows.',
     matches: (found) => isLiftedRefusal(found, /would no longer mount it/) && keepsBorrowedMounts(found),
   },
