@@ -278,6 +278,14 @@ dc1   2 nodes: 2 up                                               live  14:45:40
 `);
   });
 
+  test('versions of different lengths are shown in full', () => {
+    const members = [member('host-1', { portolan_version: '0.10.0' }), member('host-2', { portolan_version: '0.9.0' })];
+    expect(render(withCluster(after('n'), { ...cluster, members }), small)).toContain(`\
+> host-2 (● up      192.0.2.11  Portolan 0.9.0   1 of 3 instances critical
+  host-1 (● up      192.0.2.10  Portolan 0.10.0  3 instances, none failing
+`);
+  });
+
   test('Esc or the same key returns to the host list', () => {
     for (const key of ['esc', 's']) expect(pressKeys(services, key).state.list).toBe('host');
   });

@@ -191,6 +191,11 @@ describe('LAN merge validation', () => {
       null,
     ],
     [
+      'rejects a duplicate node ID from the builds 0.9.0 and 0.10.0',
+      [node('a', { id: 'x', build: '0.9.0:' }), node('b', { id: 'x', build: '0.10.0:' })],
+      "Member 'b' has conflicting node ID 'x' with member 'a'",
+    ],
+    [
       'accepts a duplicate node ID if one member has left',
       [node('a', { id: 'x' }, memberStatus.left), node('b', { id: 'x' })],
       null,

@@ -141,3 +141,15 @@ test.each([
     expect(containers[0]?.inspect.State?.Health?.Status).toBe(expected);
   },
 );
+
+test.each([
+  ['28.10.0', false],
+  ['29.4.1', false],
+  ['29.5.0', true],
+  ['29.10.0', true],
+  ['30.0.0', true],
+])('on rootless Docker %s, a container on the host network is registered: %s', async (ServerVersion, isRegistered) => {
+  const info = async (): Promise<object> => ({ ID: 'engine', ServerVersion, SecurityOptions: ['name=rootless'] });
+  const registered = await endpoints([inspectOf({ name: 'web', mode: 'host', expose: ['80'] })], {}, { info });
+  expect(registered).toHaveLength(isRegistered ? 1 : 0);
+});
