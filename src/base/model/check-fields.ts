@@ -51,7 +51,7 @@ const table = {
     key: 'name',
     stored: 'always',
     label: 'NAME=text',
-    help: 'A human-readable name. Only a check without a service needs one.',
+    help: 'A human-readable name.',
   },
   status: {
     type: 'string',
