@@ -82,6 +82,8 @@ function requestOf({ host, username, password }: URL, handler: HttpHandler, call
       Host: host,
       'User-Agent': 'portolan',
       'Accept-Encoding': 'gzip',
+      // After `close`, a server that responds early may discard the part of the body that it has not read yet.
+      Connection: 'keep-alive',
       'Content-Length': Buffer.byteLength(call.json),
       'Content-Type': 'application/json',
       'X-Consul-Index': call.index,

@@ -206,6 +206,22 @@ test('an HTTPS handler is verified unless that is disabled, and its Host header 
   expect(seen).toEqual([['hook.test', 'hook.test:443', `Basic ${btoa('user:secret')}`]]);
 });
 
+test('an HTTP handler that responds before it has read a large result still receives all of it', async () => {
+  const value = 'A'.repeat(400_000);
+  let body = '';
+  let isClosed = false;
+  const receiver = createServer((request, response) => {
+    request.on('data', (chunk: Buffer) => (body += chunk.toString()));
+    request.socket.on('close', () => (isClosed = true));
+    response.end();
+  });
+  const url = `http://127.0.0.1:${await listenUntilTestEnds(receiver)}/`;
+  responses = [{ status: 200, index: 3, body: [{ ...entry, Value: value }] }];
+  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header: {}, tlsSkipVerify: false })]);
+  await waitUntil('the end of the connection', () => isClosed);
+  expect(body.length).toBeGreaterThan(value.length);
+});
+
 test('new watches replace the previous ones', async () => {
   responses = [];
   watches.replace([keyWatch(script)]);
