@@ -1,4 +1,4 @@
-// Follows the README and the first tutorial on one machine. The commands are read from the pages.
+// Follows the README, the installation page and the tutorials for one machine. The commands are read from the pages.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,7 +37,8 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     .map(({ code }) => code.trim());
   const start = commandsOf('README.md', 'Calls by name (Linux)')[0]!;
   const remove = readme.find((block) => block.includes('virtual-addresses remove'))!;
-  const [startWithCompose, startWithRun] = commandsOf('docs/installation.md', 'Container image');
+  const [startPlainAgent] = commandsOf('docs/installation.md', 'Container image');
+  const [startWithCompose, startWithRun] = commandsOf('docs/installation.md', 'Optional: calls by name');
   let directory: string;
   let lan: Switch;
   let machine: Machine;
@@ -212,6 +213,55 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(blocks).toEqual([]);
   });
 
+  test('the first tutorial registers, checks, diagnoses and stops containers, and then runs a cluster', async () => {
+    onTestFinished(removeExamples, timeout);
+    const commands = commandBlocks(readPage('docs/tutorial-basics.md')).flatMap(({ code }) => linesOf(code));
+    // Each command has its own shell, which repeats the definitions that the reader's terminal would have.
+    const definitions = [`cd ${repository}`];
+    const next = (): string => {
+      while (/^(?:alias )?\w+=/.test(commands[0]!)) definitions.push(commands.shift()!);
+      return [...definitions, commands.shift()].join('\n');
+    };
+    const runNext = (): Promise<string> => machine.sh(next());
+    const portsIn = (records: string): string[] => (records.match(/(?<=^1 1 )\d+/gm) ?? []).toSorted();
+
+    await withDesktopSocket(machine, async () => {
+      await inFirstTerminal(next());
+      await waitForOutput('cat terminal', (output) => output.includes('View services'));
+
+      await runNext();
+      await runNext();
+      expect(await runNext()).toMatch(/hello-1 +80 .* hello +10\.0\.0\.11:8080 +no check/);
+      expect(await runNext()).toBe(machine.address);
+      expect(await runNext()).toBe('1 1 8080 0a00000b.addr.dc1.consul.');
+      expect(JSON.parse(await runNext())).toMatchObject([{ Service: { Address: machine.address, Port: 8080 } }]);
+
+      await runNext();
+      await runNext();
+      expect(portsIn(await runNext())).toEqual(['8080', '8081']);
+
+      await runNext();
+      await waitForOutput(next(), (records) => portsIn(records).join() === '8080');
+      expect(await machine.sh(`${next()} || true`)).toMatch(
+        /^Connections to hello reach 1 of 2 instances\.\n.*instance hello-2 .*wget: server returned error: HTTP\/1\.1 404 Not Found/,
+      );
+
+      for (let step = 0; step < 3; step++) await runNext();
+      await waitForOutput(next(), (records) => portsIn(records).join() === '8081');
+      await runNext();
+      await pressCtrlC();
+
+      await runNext();
+      await runNext();
+      expect((await runNext()).match(/ alive /g)).toHaveLength(4);
+      await runNext();
+      expect(await runNext()).toBe('the shop is open');
+      await runNext();
+    });
+    expect(commands).toEqual([]);
+    await expectNoLeftovers();
+  });
+
   test('the example of calls by name says so if the agent cannot load its rules', async () => {
     onTestFinished(removeExamples, timeout);
     writeFileSync(join(directory, 'limited.yaml'), 'services: { portolan: { cap_add: !override [SETUID, SETGID] } }');
@@ -220,7 +270,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await waitForOutput('docker exec portolan portolan doctor', (output) => output.includes('NET_ADMIN'));
   });
 
-  test('the tutorial calls the healthy replicas by their short and full names', async () => {
+  test('the tutorial of calls by name calls the healthy replicas by their short and full names', async () => {
     const tutorial = readPage('docs/tutorial.md');
     await machine.sh(
       'mkdir tutorial; printf %s "$1" >tutorial/compose.yaml',
@@ -253,11 +303,19 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(commands).toEqual([]);
   });
 
-  test("the Compose file does not replace another agent, and uses the data of the page's docker run", async () => {
-    const containerId = (): Promise<string> => machine.docker('inspect', '-f', '{{.Id}}', 'portolan');
+  test("the installation's first agent registers a container without capabilities", async () => {
     await machine.sh('docker rm -f portolan && docker volume rm portolan');
-    await inClone(startWithRun!);
-    await waitForOutput('docker exec portolan portolan kv put greeting hello', (output) => output.includes('Success'));
+    await inClone(startPlainAgent!);
+    await machine.sh('docker run -d --name blog -p 8080:80 -l SERVICE_NAME=blog -l SERVICE_CHECK_DOCKER=true nginx');
+    await waitForOutput(lookUp('blog'), (output) => output === machine.address);
+    await expectUnprivilegedAgent('portolan');
+    await machine.sh('docker rm -f blog; docker exec portolan portolan kv put greeting hello');
+  });
+
+  test("the Compose file does not replace another agent, and all of the page's agents use the same data", async () => {
+    const containerId = (): Promise<string> => machine.docker('inspect', '-f', '{{.Id}}', 'portolan');
+    await inClone(`docker rm -f portolan\n${startWithRun}`);
+    await waitForOutput('docker exec portolan portolan kv get greeting', (output) => output === 'hello');
     const before = await containerId();
     expect(await inClone(`! ${startWithCompose} 2>&1`)).toContain('is already in use');
     expect(await containerId()).toBe(before);

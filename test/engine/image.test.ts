@@ -239,7 +239,7 @@ describe.skipIf(skip)('the image', () => {
     const page = await readFile(join(repository, 'docs/installation.md'), 'utf8');
     const line = /^docker run -d --name portolan [^`]*/m.exec(page)![0];
     const here = line
-      .replaceAll(' /var/run:/', ` ${build.socketDir}:/`)
+      .replaceAll(' /var/run', ` ${build.socketDir}`)
       // No DNS query may leave the test's network namespace.
       .replace(' agent ', ' agent -recursor=127.0.0.1:1 ');
     await run('sh', ['-c', here], { env: { ...process.env, DOCKER_HOST: engine.host } });

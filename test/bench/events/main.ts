@@ -40,9 +40,6 @@ async function replaceAgents(cluster: ComposeCluster): Promise<void> {
   }
 }
 
-/** The event that the README quotes. */
-const powerLoss = 'A host loses power';
-
 const events: readonly Event[] = [
   {
     name: 'A deployment with `drain`',
@@ -79,26 +76,18 @@ const events: readonly Event[] = [
       a.sh(`${block('-D', c)}; iptables -D OUTPUT -p tcp -d ${c.address} --dport ${twinPort} -j DROP`),
   },
   {
-    name: powerLoss,
+    name: 'A host loses power',
     hasProxyResult: true,
     run: ({ hosts }) => hosts[2].cutPower().then(() => sleep(failureMs)),
   },
 ];
 
-function outcomeOf(
-  calls: readonly Call[],
-  target: string,
-): { all: string; failed: number; delayed: number; longest: string | undefined } {
+function summarize(calls: readonly Call[], target: string): string {
   const own = calls.filter((call) => call.target === target);
   const durations = own.filter(({ error }) => error === undefined).map(({ durationMs }) => durationMs!);
   const delayed = durations.filter((ms) => ms >= delayedMsMin);
-  const longest = delayed.length === 0 ? undefined : `${(Math.max(...delayed) / 1000).toFixed(2)} s`;
-  return { all: count(own.length), failed: own.length - durations.length, delayed: delayed.length, longest };
-}
-
-function summarize(calls: readonly Call[], target: string): string {
-  const { all, failed, delayed, longest } = outcomeOf(calls, target);
-  return `${failed} / ${delayed}${longest === undefined ? '' : ` (${longest})`} of ${all}`;
+  const longest = delayed.length === 0 ? '' : ` (${(Math.max(...delayed) / 1000).toFixed(2)} s)`;
+  return `${own.length - durations.length} / ${delayed.length}${longest} of ${count(own.length)}`;
 }
 
 async function startProxy(cluster: ComposeCluster): Promise<void> {
@@ -173,8 +162,3 @@ const tables = `${table}\n\n${lookupTable}`;
 console.log(tables);
 const origin = originText(describeMachine(loadAtStart), 'npm run bench -- events');
 fillPage(benchmarkPage, { events: `${tables}\n\n${origin}` });
-const { all, failed, longest } = outcomeOf(current.calls[events.findIndex(({ name }) => name === powerLoss)]!, byName);
-const delay = longest === undefined ? '' : `, and the longest took ${longest}`;
-fillPage('README.md', {
-  events: `When the host of one of three replicas lost power, ${failed} of ${all} connections failed${delay}.`,
-});

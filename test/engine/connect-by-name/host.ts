@@ -7,7 +7,8 @@ import { runIn } from '../support/router.ts';
 import { type BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
 
 const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
-const [, documentedOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(page) ?? [];
+const section = page.split('### An agent with calls by name\n')[1]!;
+const [, documentedOptions = ''] = /^docker run -d ([^`]*?)\n {2}portolan agent/m.exec(section) ?? [];
 
 export class Host {
   readonly name: string;

@@ -24,8 +24,12 @@ test('compose/host has no weight by default, and recommends these shares', () =>
   expect(numbersIn('docs/operations/sizing.md', /write `PORTOLAN_CPU_SHARES=(\d+)`/g)).toEqual([shares]);
 });
 
-test('both docker run commands of the installation page give the agent these shares', () => {
-  expect(numbersIn('docs/installation.md', /^docker run -d .*?(?:--cpu-shares (\d+).*)?$/gm)).toEqual([shares, shares]);
+test('all docker run commands of the installation page give the agent these shares', () => {
+  expect(numbersIn('docs/installation.md', /^docker run -d .*?(?:--cpu-shares (\d+).*)?$/gm)).toEqual([
+    shares,
+    shares,
+    shares,
+  ]);
 });
 
 test('the systemd unit has the same multiple of the default weight', () => {

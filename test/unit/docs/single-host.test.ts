@@ -11,8 +11,8 @@ const file = parse(read('compose/single-host.yaml')) as { readonly name: string 
 const toMap = (pairs: readonly string[] = []): object => Object.fromEntries(pairs.map((pair) => pair.split('=')));
 
 test('the Compose file and the docker run command of a single host start the same agent', () => {
-  const page = read('docs/installation.md').replaceAll('\\\n', '');
-  const [, options = '', command] = /^docker run -d (.*?) +portolan (agent .*)$/m.exec(page)!;
+  const section = read('docs/installation.md').split('### An agent with calls by name\n')[1]!.replaceAll('\\\n', '');
+  const [, options = '', command] = /^docker run -d (.*?) +portolan (agent .*)$/m.exec(section)!;
   const single = { type: 'string' } as const;
   const list = { type: 'string', multiple: true } as const;
   // An option that is not listed here makes the parser throw.
