@@ -10,6 +10,7 @@ export {
 } from './explain/explain.ts';
 export { isInEcsTask, networkOwnerOf } from './container/container-facts.ts';
 export { readListeningSockets, readOwnSocketTables } from './engine/listening-sockets.ts';
+export { findTableObstacle } from './engine/table-obstacles.ts';
 export type { OpenConnections } from './engine/open-connections.ts';
 export {
   areFilesOfDeployment,

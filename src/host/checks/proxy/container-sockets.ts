@@ -7,7 +7,7 @@ import {
   isRootlessEngine,
 } from '../../../base/interfaces/index.ts';
 import { BoundedMap, type Listener, listenersIn } from '../../../base/lib/index.ts';
-import { networkOwnerOf, readOwnSocketTables } from '../../registrator/index.ts';
+import { findTableObstacle, networkOwnerOf, readOwnSocketTables } from '../../registrator/index.ts';
 import { findEngine } from '../runners/docker.ts';
 import { type CheckTarget, findPublishedPort, mayChangeFirewall, type PublishedPort } from './published-port.ts';
 
@@ -83,6 +83,8 @@ export class ContainerSockets {
   async #readListeners(container: string): Promise<readonly Listener[] | undefined> {
     const { engines, runLimited } = this.#deps;
     const engine = await findEngine(engines, container, neverAborted);
+    const inspect = await this.#inspect(engine, container);
+    if ((await findTableObstacle(engine, inspect, neverAborted)) !== undefined) return undefined;
     const { tables, isTruncated } = await runLimited(container, () =>
       readOwnSocketTables(engine, container, neverAborted),
     );

@@ -154,7 +154,8 @@ describe('the table is read', () => {
     const { newRunner, engine } = await setUp({});
     const results = await Promise.all(Array.from({ length: 20 }, () => runOnce(newRunner())));
     expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['critical']));
-    expect([engine.exec.mock.calls.length, engine.inspectContainer.mock.calls.length]).toEqual([1, 1]);
+    // One inspection finds the published port, and the other reads the container's current limits.
+    expect([engine.exec.mock.calls.length, engine.inspectContainer.mock.calls.length]).toEqual([1, 2]);
   });
 });
 

@@ -1,5 +1,5 @@
 // Tests which requests the checks of a container send to Docker to learn about its ports.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { DockerEngine } from '../../../../../src/base/interfaces/index.ts';
 import { ContainerSockets } from '../../../../../src/host/checks/proxy/container-sockets.ts';
 import { FakeEngine } from '../../../../helpers/sim/fake-engine.ts';
@@ -53,6 +53,22 @@ test('a socket table is read again only if it is too old and no read is in progr
   await clock.advance(900);
   requestedMs.push(sockets.tableOf(web, 0).requestedMs, sockets.tableOf(web, 1).requestedMs);
   expect(requestedMs).toEqual([0, 0, 0, 1000]);
+});
+
+test.each([
+  ['near its limit of processes', { PidsLimit: 8 }, 0],
+  ['near its limit of memory', { Memory: 8 << 20 }, 0],
+  ['with its own kernel', { Runtime: 'runsc' }, 0],
+  ['far below its limits', { PidsLimit: 100, Memory: 64 << 20 }, 1],
+])('a container %s, with %j, gets %i commands for its socket table', async (_title, HostConfig, commands) => {
+  const { clock, engine, web, sockets } = setUp();
+  engine.inspectContainer = async (Id) => ({ Id, HostConfig });
+  Object.assign(engine, { readUsage: async () => ({ processes: 3, memoryBytes: 1 << 20 }) });
+  const exec = vi.spyOn(engine, 'exec');
+  const { listeners } = sockets.tableOf(web, 0);
+  await clock.advance(1000);
+  await listeners;
+  expect(exec).toHaveBeenCalledTimes(commands);
 });
 
 test('a sidecar that may have changed the firewall counts after its exit, and only for its own network', async () => {
