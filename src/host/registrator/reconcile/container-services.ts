@@ -11,7 +11,7 @@ import type { RegistratorOptions } from '../options/options.ts';
 import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
 import { DefaultIdPriority, usesAnyId } from './default-id-priority.ts';
 import { ownershipOf } from '../mapping/ownership-metadata.ts';
-import { needsEndMark } from './state-check.ts';
+import { needsEndMark, stateCheckOutput, stoppedNote } from './state-check.ts';
 import { ServiceIdClaims } from './service-id-claims.ts';
 import type { ContainerRecord } from './container-record.ts';
 import type { Verdict } from './container-lifecycle.ts';
@@ -69,7 +69,12 @@ export class ContainerServices {
   async keep(record: ContainerRecord, note: string): Promise<void> {
     const ids = this.idsOf(record);
     for (const id of ids) this.claim(record, id, true);
-    for (const id of ids) await this.#writer.markEnded(record.id, id, note);
+    for (const id of ids) {
+      const service = this.#writer.cache.get(id);
+      // Only the step that saw the stop can tell it from a crash.
+      const wasStopped = service !== undefined && stateCheckOutput(service) === stoppedNote;
+      await this.#writer.markEnded(record.id, id, wasStopped ? stoppedNote : note);
+    }
   }
 
   /**

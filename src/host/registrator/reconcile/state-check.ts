@@ -12,6 +12,8 @@ import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';
 import { ownershipOf } from '../mapping/ownership-metadata.ts';
 
+export const stoppedNote = 'the container was stopped';
+
 const clearCommand = (...containers: readonly string[]): string =>
   commandLine('portolan drain', { '-undo': true }, containers);
 

@@ -10,7 +10,7 @@ import { managedCheckId } from '../mapping/checks/checks.ts';
 import { nextHealthOutputMs } from '../mapping/checks/health-mirror.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
-import { stateCheckOutput } from './state-check.ts';
+import { stateCheckOutput, stoppedNote } from './state-check.ts';
 import type { Verdict } from './container-lifecycle.ts';
 
 /**
@@ -76,7 +76,7 @@ export function planStep({ verdict, inspect, lastFacts, registered, wasStopping 
     return { action: 'map-running', inspect: inspect!, note: verdict.note, onStop: verdict.onStop };
   // The services of a stopped container stay registered. They are mapped again only if there is a message for all.
   const hasServices = registered.length > 0;
-  const note = verdict.note ?? (wasStopping && hasServices ? 'the container was stopped' : undefined);
+  const note = verdict.note ?? (wasStopping && hasServices ? stoppedNote : undefined);
   if (note === undefined) return { action: 'keep' };
   if (lastFacts !== undefined) return { action: 'map-last-facts', facts: { ...lastFacts, note } };
   // This process has never seen the container running, but an earlier one may have reported its state.

@@ -186,6 +186,18 @@ test('the last instance becomes critical when it exits, if its service stays reg
   expect(stateOf(h)).toBe('critical');
 });
 
+test('a service with a check keeps the output that says that its container was stopped', async () => {
+  const h = await host({ deregister: { kind: 'never' } });
+  const id = h.run('web', { labels });
+  await h.settle();
+  h.engine.kill(id, signals.term);
+  await h.settle();
+  h.engine.die(id, 0);
+  await h.settle();
+  await h.settle(600_000);
+  expect(h.check(web, 'container')).toMatchObject({ status: 'critical', output: 'the container was stopped' });
+});
+
 test.each<[string, (h: Host, id: string) => unknown, string]>([
   ['a restart', (h, id) => h.engine.restart(id), 'critical'],
   ['a restart after a crash', (h, id) => crash(h, id, 1), 'critical'],
