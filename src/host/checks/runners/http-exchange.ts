@@ -14,7 +14,7 @@ const interimResponsesMax = 256;
 const bodyBytesMax = 8 * 1024 * 1024;
 /** The same for the body as it is sent, in bytes. Compressed data and the framing of chunks can decode to nothing. */
 const encodedBodyBytesMax = bodyBytesMax + 1024 * 1024;
-/** The same for the number of the body's chunks, because each takes time however small it is. */
+/** The same for the number of the body's chunks, because each takes time. Those that the parser joins count once. */
 const chunksMax = 32_768;
 /** The same for consecutive bytes that only frame the body. Folded trailers take quadratic time to parse. */
 const framingBytesMax = 8 * 1024;

@@ -12,11 +12,12 @@ const lastChunks = '3\r\nend\r\n0\r\n\r\n';
 const mib = 1024 * 1024;
 
 /** Delivers each piece in one read, and then closes. Returns the size and the end of the body, or the error. */
-async function exchange(pieces: readonly (string | Buffer)[]): Promise<string> {
+async function exchange(pieces: readonly (string | Buffer)[], onData?: () => void): Promise<string> {
   const socket = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() });
   let bytes = 0;
   let end = '';
   const push = (chunk: Buffer): void => {
+    onData?.();
     bytes += chunk.length;
     end = `${end}${String(chunk.subarray(-3))}`.slice(-3);
   };
@@ -58,9 +59,16 @@ test.each([
   expect(await exchange([`${ok}X: ${'a'.repeat(bytes)}\r\n\r\n`])).toContain(expected);
 });
 
+/** Node.js 26 joins the chunks of one read, so they take no time of their own, and only the limits of bytes apply. */
+async function parserJoinsChunks(): Promise<boolean> {
+  let pieces = 0;
+  await exchange([chunked, `${'1\r\na\r\n'.repeat(100)}${lastChunks}`], () => pieces++);
+  return pieces < 100;
+}
+
 test.each([
   [32_768, 'end'],
-  [32_769, 'aaa'],
+  [32_769, (await parserJoinsChunks()) ? 'end' : 'aaa'],
 ])('with %i chunks before the last one, the body ends in "%s"', async (count, end) => {
   expect(await exchange([chunked, '1\r\na\r\n'.repeat(count), lastChunks])).toContain(`ending in "${end}"`);
 });
