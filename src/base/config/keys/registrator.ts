@@ -39,7 +39,7 @@ export const registratorKeys = {
   meta: map('registrator.meta', { flag: '-meta', help: 'Metadata for every service. The values are templates.' }),
   deregister: choice('registrator.deregister', deregisterModes, {
     default: 'always',
-    help: 'When the services of an exited container are deregistered: `always`, `on-success` (exit code 0, or an end by a signal) or `never`.',
+    help: 'When the services of an exited container are deregistered: `always`, `on-success` (exit code 0, or any signal, including an out-of-memory kill) or `never`.',
   }),
   keep_critical: duration('registrator.keepCriticalMs', {
     default: '0s',
