@@ -70,6 +70,17 @@ describe('a new boot ID while Docker is down', () => {
     expect(await host.healthyNames()).toEqual(['checked', 'plain']);
   });
 
+  test("changes nothing if the agent runs in one of the daemon's containers, and only its socket proxy is down", async () => {
+    host = Object.assign(new Host(1), { sharesKernel: true, machine: { bootId: 'first', machineDigest: 'a' } });
+    host.options = { ownContainerIds: [host.engine.run({ name: 'agent' })] };
+    host.run('checked', 8001, true);
+    host.run('plain', 8002, false);
+    await host.startAgent();
+    expect(await host.healthyNames()).toEqual(['checked', 'plain']);
+    await boot('second');
+    expect(await host.healthyNames()).toEqual(['checked', 'plain']);
+  });
+
   test('changes nothing if the evidence is from an earlier boot', async () => {
     await startHost(true);
     await host.restartAgent(() => Object.assign(host, { sharesKernel: false, machine: { bootId: 'second' } }));

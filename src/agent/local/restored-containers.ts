@@ -6,13 +6,14 @@
  * has compared it with its container. The host is returning if it has rebooted, if the daemon has a new socket, or if the
  * node has failed or left. Otherwise only the agent has restarted, and the services stay as they are. A service at a
  * cluster port has that check if the kernel has lost its rule. After a reboot, all services of an engine have it if that
- * engine is known to have shared the agent's kernel, because their containers have ended.
+ * engine is known to have shared the agent's kernel, because their containers have ended. That does not apply to an
+ * agent in one of the engine's containers: if it runs, the engine has started and has applied the restart policies.
  *
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
  */
 import type { HostModel } from '../../host/host-model/index.ts';
-import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
+import type { Clock, ContainerInspect, FileStore, Logger } from '../../base/interfaces/index.ts';
 import { caveatOf, fieldsOf, readServiceMeta, StateFile, waitAtMost, withCaveat } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
@@ -30,7 +31,6 @@ import {
 } from '../../host/registrator/index.ts';
 import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
-import type { RunningContainer } from './shared-kernel.ts';
 
 /**
  * How long a returning server waits for its first attempt to sync before it serves lookups, in ms. A sole server depends
@@ -71,7 +71,7 @@ interface RestoredContainersDeps {
   /** Returns the number of servers in this server's Raft configuration. It is undefined on a client. */
   readonly countServers: (() => Promise<number>) | undefined;
   readonly currentRun: (endpoint: string) => Promise<EngineRun>;
-  readonly runsOnThisKernel: (container: RunningContainer) => Promise<boolean>;
+  readonly runsOnThisKernel: (container: ContainerInspect) => Promise<boolean>;
   /** Adds or removes the gossip tag. */
   readonly setRestoring: (isRestoring: boolean) => void;
 }
@@ -193,7 +193,7 @@ export class RestoredContainers implements SyncObserver {
   }
 
   /** Saves the evidence at once, because the host may lose power before the next comparison. */
-  async #recordKernel(engine: string, endpoint: string, container: RunningContainer): Promise<void> {
+  async #recordKernel(engine: string, endpoint: string, container: ContainerInspect): Promise<void> {
     const { files, currentRun, runsOnThisKernel } = this.#deps;
     if (files === undefined || this.#sharedBootIds.has(engine) || !(await runsOnThisKernel(container))) return;
     const { bootId } = await currentRun(endpoint);

@@ -633,7 +633,7 @@ class Reconciler implements Registrator {
 
   #onContainerFound({ inspect, siblings = [] }: ContainerFacts): void {
     const { id, ownContainerId } = this.#settings!.plain.engine;
-    this.#deps.onContainerFound?.(id, { inspect, isOwn: inspect.Id === ownContainerId });
+    if (ownContainerId === undefined) this.#deps.onContainerFound?.(id, inspect);
     // A new container can change the default names of the other containers in its ECS task.
     for (const { Id } of siblings) if (this.#records.has(Id)) this.#enqueue(Id, true);
   }

@@ -46,8 +46,8 @@ export interface RegistratorDeps {
    * @param tracked The services of the containers that the registrator compares.
    */
   readonly onReconciled?: (engineId: string, tracked: ReadonlySet<string>) => void;
-  /** Called when a container is first found running. `isOwn` says whether the agent runs in it. */
-  readonly onContainerFound?: (engineId: string, container: { inspect: ContainerInspect; isOwn: boolean }) => void;
+  /** Called when a container is first found running, unless the agent runs in one of the engine's containers. */
+  readonly onContainerFound?: (engineId: string, container: ContainerInspect) => void;
   /** Called for each failed attempt to reach the engine. */
   readonly onEngineDown?: (error: Error) => void;
   /**

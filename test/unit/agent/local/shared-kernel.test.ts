@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest';
 import { runsOnThisKernel } from '../../../../src/agent/local/shared-kernel.ts';
-import type { ContainerInspect } from '../../../../src/base/interfaces/index.ts';
 
 const Id = 'ab'.repeat(32);
 
-function examine(files: Record<string, string>, more: Partial<ContainerInspect>, isOwn: boolean): Promise<boolean> {
+function examine(files: Record<string, string>): Promise<boolean> {
   return runsOnThisKernel(
     { readFile: async (path) => files[path], fileExists: async (path) => path in files },
-    { inspect: { Id, State: { Pid: 40 }, HostConfig: { Runtime: 'runc' }, ...more }, isOwn },
+    { Id, State: { Pid: 40 } },
   );
 }
 
@@ -19,15 +18,5 @@ test.each([
   ['only the containers of another daemon are visible', { [`/sys/fs/cgroup/docker/${'c'.repeat(64)}`]: '' }, false],
   ['nothing is visible, as behind a forwarded socket', {}, false],
 ])('the evidence for a container if %s', async (_title, files, expected) => {
-  expect(await examine(files, {}, false)).toBe(expected);
-});
-
-test.each<[string, Partial<ContainerInspect>, boolean]>([
-  ['runc', {}, true],
-  ['Podman with crun', { OCIRuntime: 'crun', HostConfig: { Runtime: 'oci' } }, true],
-  ['gVisor', { HostConfig: { Runtime: 'runsc' } }, false],
-  ['Podman with krun', { OCIRuntime: 'krun', HostConfig: { Runtime: 'oci' } }, false],
-  ['an unknown runtime, as in ECS task metadata', { HostConfig: {} }, false],
-])("the evidence for the agent's own container under %s", async (_title, more, expected) => {
-  expect(await examine({}, more, true)).toBe(expected);
+  expect(await examine(files)).toBe(expected);
 });
