@@ -271,6 +271,8 @@ describeWith('a cluster from "portolan cluster init"', required, ({ consul }) =>
     start(host, `${consul} agent -config-dir=${directory} -data-dir=/var/lib/consul -bind=${host.address}`);
     await registered(host);
     expect(await shell(host, 'dig +short -p 8600 @127.0.0.1 shop.service.consul')).toBe(`${client.address}\n`);
+    // Consul 1.8 starts in its legacy ACL mode, in which it cannot resolve a token, and leaves it at a later poll.
+    await eventually('the new ACL mode', async () => (await http(host, 'GET', 'agent/self', admin)).status === 200);
     await shell(host, `${consul} leave -token=${admin}`);
   });
 
