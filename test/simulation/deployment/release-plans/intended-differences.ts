@@ -54,6 +54,8 @@ export interface Row {
 }
 
 const copy = /\/portolan-files\//;
+const effectOfConfirmation =
+  /^(?:The deployment also has this effect: |The next plan also examines |A confirmation for \S+ would also replace )/;
 
 const stopsFirstInstead = (found: Difference): boolean =>
   isChange(found, 'method', overlap, anyReplacement) &&
@@ -296,6 +298,13 @@ export const rows: readonly Row[] = [
     since: '0.9.0',
     reason: 'A service with volumes_from can be deployed again, because it keeps the volumes that it borrows.',
     matches: (found) => isLiftedRefusal(found, /would no longer mount it/) && keepsBorrowedMounts(found),
+  },
+  {
+    since: '0.9.0',
+    reason: 'A plan that is refused for another reason also names what a confirmation would allow.',
+    matches: (found) =>
+      isNewRefusal(found, effectOfConfirmation) &&
+      found.results[1].errors.some((error) => !effectOfConfirmation.test(error)),
   },
 ];
 
