@@ -118,6 +118,8 @@ export interface Container {
   readonly isDrained: boolean;
   /** Whether an operator has put it into maintenance mode, which a deployment does not end. */
   readonly isInMaintenance: boolean;
+  /** Whether its run may have ended after its state and its verdict were read. The verification then asks the agent again. */
+  readonly mayHaveExited: boolean;
   /** Whether it can take calls at this moment. A container in a restart loop can do so between its crashes. */
   readonly isServing: boolean;
   /** Whether one of its checks is in the state `warning`. */
@@ -175,7 +177,8 @@ export interface Host {
   readonly copies: { readonly root: string; readonly names: readonly string[] } | undefined;
 }
 
-export function readHosts(report: Report): readonly Host[] {
+/** @param isVerification Whether the report was made after the steps of a deployment. */
+export function readHosts(report: Report, isVerification = false): readonly Host[] {
   const hosts = report.all('containers').map((section): Host => {
     const name = section.words[0]!;
     const services = report.find('services', name);
@@ -188,7 +191,8 @@ export function readHosts(report: Report): readonly Host[] {
     const capability = linesOf(report.find('capabilities', name)).find((line) => line.endsWith('private-ports'));
     const [root, ...copies] = linesOf(report.find('copies', name));
     const containers = linesOf(section)
-      .map((line) => containerOf(parseJson(line, `the containers of ${name}`), rowsByContainer, dryRun, changed))
+      .map((line) => parseJson<InspectedContainer>(line, `the containers of ${name}`))
+      .map((inspected) => containerOf(inspected, rowsByContainer, dryRun, changed, isVerification))
       .sort((a, b) => a.createdMs - b.createdMs);
     const volumes = new Set(linesOf(report.find('volumes', name)));
     const sizes = linesOf(report.find('volume-sizes', name)).map((line) => line.split(' '));
@@ -260,6 +264,7 @@ function containerOf(
   rowsByContainer: ReadonlyMap<string, readonly ServiceRow[]>,
   dryRun: DryRun,
   withChangedFile: readonly string[],
+  isVerification: boolean,
 ): Container {
   const name = inspected.name.replace(/^\//, '');
   const ownRows = rowsByContainer.get(name) ?? [];
@@ -272,6 +277,12 @@ function containerOf(
   const health = verdict?.health ?? restoredHealthOf(state);
   const actions = dryRun.containers.get(name) ?? [];
   const hasChangedFile = withChangedFile.includes(name);
+  // Compose names every running container, so one that it omits is not known to be up to date. It also omits one
+  // that is between two runs at that moment.
+  const isOmitted = isRunning && actions.length === 0 && inspected.restartCount === 0 && !verdict?.isBatchWorker;
+  // A dry run that would change a network can end before it has named the containers.
+  const mayHaveExited = isOmitted && isVerification && dryRun.changedNetworks.size === 0;
+  const isHealthy = (health ?? 'healthy') === 'healthy' && checks.every(({ status }) => status !== 'critical');
   return {
     id: inspected.id,
     name,
@@ -309,15 +320,11 @@ function containerOf(
     mayBeWorker: inspected.worker === 'true',
     isDrained: modes.includes('drain'),
     isInMaintenance: modes.includes('service'),
-    isServing: isRunning && (health ?? 'healthy') === 'healthy' && checks.every(({ status }) => status !== 'critical'),
+    mayHaveExited,
+    isServing: isRunning && isHealthy && !mayHaveExited,
     hasWarning: checks.some(({ status }) => status === 'warning'),
     verdict,
-    // Compose names every running container, so one that it omits is not known to be up to date. It also omits one
-    // that is between two runs at that moment.
-    isOutdated:
-      hasChangedFile ||
-      actions.includes('Recreate') ||
-      (isRunning && actions.length === 0 && inspected.restartCount === 0 && !verdict?.isBatchWorker),
+    isOutdated: hasChangedFile || actions.includes('Recreate') || (isOmitted && !mayHaveExited),
     hasChangedFile,
     isSurplus: actions.includes('Removing'),
   };

@@ -38,7 +38,7 @@ export interface Situation {
 }
 
 export function situationOf(report: Report, request: Request, phase: Situation['phase']): Situation {
-  const hosts = readHosts(report);
+  const hosts = readHosts(report, phase === 'verification');
   return {
     request,
     phase,

@@ -1,5 +1,5 @@
 // Asks the commands about the same real containers, first with agents that give no verdicts and then after their upgrade.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { RegistratorView } from '../../../src/http/index.ts';
@@ -35,6 +35,8 @@ const untilTriggered = 'httpd -p 8000; until [ -e /trigger ]; do sleep 1; done';
 const trigger = 'docker exec -d "$1" touch /trigger';
 const afterRestarts = (count: number): string =>
   `until [ "$(docker inspect -f '{{.RestartCount}}' "$1")" -ge ${count} ]; do sleep 3; done`;
+/** Docker delays the seventh restart by 6.4 s. */
+const untilLongPause = `until docker inspect -f '{{.RestartCount}} {{.State.Status}}' "$1" | grep -qx '7 restarting'; do sleep 0.2; done`;
 const working = {
   deploys: true,
   state: expect.stringMatching(/^(running|restarting)$/),
@@ -103,8 +105,10 @@ describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeou
     readFileSync(join(cluster.workstation.clusterDirectory, 'secrets/viewer.token'), 'utf8').trim();
   const get = (path: string): Promise<string> =>
     host().sh('curl -fsS --noproxy "*" -H "X-Consul-Token: $1" "http://127.0.0.1:8500$2"', token(), path);
-  const app = ({ directory }: Release, command: string): Promise<string> =>
-    cluster.workstation.type(`PORTOLAN_TIMEOUT=30 ${process.execPath} ${directory}/dist/portolan.js app ${command}`);
+  const app = ({ directory }: Release, command: string, variables = ''): Promise<string> =>
+    cluster.workstation.type(
+      `${variables} PORTOLAN_TIMEOUT=30 ${process.execPath} ${directory}/dist/portolan.js app ${command}`,
+    );
 
   function write(name: string, service: object, others: object = {}): string {
     const services = Object.entries({ app: service, ...others }).map(([key, settings]) => [
@@ -185,6 +189,43 @@ describe.skipIf(skipReason !== undefined)('the verdict on a container', { timeou
 
     test.concurrent.each(cases)('is the same in all commands for $name', async (each) => {
       expect(await answersOf(current, each.name, each)).toMatchObject(each.expected);
+    });
+
+    /**
+     * Deploys a program that ends its first run after the verification has read its state and its verdict. Compose
+     * compares it only after the command `awaitExit` has ended.
+     */
+    async function deployWithLateExit(project: string, service: object, awaitExit: string): Promise<string> {
+      const file = write(project, service);
+      const bin = cluster.createDirectory(`${project}-bin`);
+      const docker = await cluster.workstation.type('command -v docker');
+      const hold = `touch ${bin}/held; until [ -e ${bin}/released ]; do sleep 0.1; done`;
+      const wrapper = `#!/bin/sh\ncase "$*" in *--dry-run*) ${hold} ;; esac\nexec ${docker} "$@"\n`;
+      writeFileSync(join(bin, 'docker'), wrapper, { mode: 0o755 });
+      const deployment = app(current, `deploy -f ${file} 2>&1 || echo failed`, `PATH=${bin}:$PATH`);
+      await waitUntil('the comparison', () => existsSync(join(bin, 'held')), 120_000);
+      // The command asks for the verdict during this pause.
+      await host().sh(`sleep 5; ${trigger}; ${awaitExit}`, `${project}-app-1`);
+      writeFileSync(join(bin, 'released'), '');
+      const output = await deployment;
+      await host().docker('rm', '--force', `${project}-app-1`);
+      return output;
+    }
+
+    test.concurrent('confirms a worker whose first batch ends during the verification', async () => {
+      const service = { ...server, ...shell(`${untilTriggered}; sleep 4`) };
+      expect(await deployWithLateExit('late-batch', service, untilLongPause)).toContain('The deployment is complete.');
+    });
+
+    test.concurrent('confirms a task that completes during the verification', async () => {
+      const output = await deployWithLateExit('late-task', shell(untilTriggered), 'docker wait "$1"');
+      expect(output).toContain('The deployment is complete.');
+    });
+
+    test.concurrent('does not confirm a program that starts to crash during the verification', async () => {
+      const service = { ...server, ...shell(`${untilTriggered}; exit 1`) };
+      const output = await deployWithLateExit('late-crash', service, untilLongPause);
+      expect(output).toMatch(/late-crash-app-1 .*restart[^]*\nfailed$/);
     });
 
     test('lets a retry release other services before it fails, and only warns after a restart of the agent', async () => {

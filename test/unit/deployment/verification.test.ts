@@ -42,6 +42,28 @@ describe('a new plan must be empty', () => {
     expect(verify({ services, running })).toMatchObject({ refusal: '', steps: ['await registered 0'] });
   });
 
+  describe('a running container that Compose omits', () => {
+    const sample = { services, running: { a: [web] }, sections: { 'dry-run a': '' } };
+
+    test('is awaited, because it may have exited since its state was read', () => {
+      expect(verify(sample)).toMatchObject({ refusal: '', steps: ['await registered 0'] });
+    });
+
+    test('may have completed if it is a task', () => {
+      const task = { ...sample, services: { migrate: onHosts('a') }, running: { a: [{ name: 'shop-migrate-1' }] } };
+      expect(verify(task)).toMatchObject({ refusal: '', steps: ['await running-or-completed 5'] });
+    });
+
+    test('fails the deployment if Compose would change a network', () => {
+      const sections = { 'dry-run a': ' Network shop_default Removing' };
+      expect(verify({ ...sample, sections }).refusal).toContain('web on a is not as the file describes it');
+    });
+
+    test('is still replaced by a deployment', () => {
+      expect(plan(sample).actions).toEqual(['web a replace without downtime']);
+    });
+  });
+
   test('what every run would repeat does not count', () => {
     const mounted = { ...services.web, volumes: [{ type: 'bind', source: '/a', target: '/a', read_only: true }] };
     const job = { name: 'shop-migrate-1', status: 'exited' };

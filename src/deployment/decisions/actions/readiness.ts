@@ -24,7 +24,10 @@ export function readinessOf(serviceOnHost: ServiceOnHost): {
     derivedPortsOf(serviceOnHost).listed.length > 0 && (hasCheck || hasHealthcheck || !mayComplete(serviceOnHost));
   const mustRegister = !settings.has('ignore') && (settings.has('cluster_ports') || hasDerivedPort || staysRegistered);
   // The successor of a running container must keep running too.
-  const isTask = mayComplete(serviceOnHost) && !serviceOnHost.containers.some(({ status }) => status === 'running');
+  const isRunning = serviceOnHost.containers.some(
+    ({ status, mayHaveExited }) => status === 'running' && !mayHaveExited,
+  );
+  const isTask = mayComplete(serviceOnHost) && !isRunning;
   const condition: Condition = mustRegister ? 'registered' : isTask ? 'running-or-completed' : 'running';
   // The time also lets the agent register a container whose labels do not show that it has a service.
   const isChecked = mustRegister && (hasCheck || hasHealthcheck);
