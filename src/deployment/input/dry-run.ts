@@ -25,3 +25,7 @@ export function readDryRun(lines: readonly string[]): DryRun {
   }
   return { containers, changedNetworks, missingNetworks, changedVolumes };
 }
+
+/** Compose deals with networks and volumes first, and can fail there before it has named a container. */
+export const mayHaveEndedEarly = ({ changedNetworks, missingNetworks, changedVolumes }: DryRun): boolean =>
+  changedNetworks.size + missingNetworks.size + changedVolumes.size > 0;

@@ -12,7 +12,7 @@ import { areFilesOfDeployment, portOriginOf, withRestoredHealth } from '../../ho
 import { maintenanceOf } from '../../views/index.ts';
 import { type ContentsByPath, readContents } from './contents.ts';
 import { pathWithin, withDataName } from './data-names.ts';
-import { type DryRun, readDryRun } from './dry-run.ts';
+import { type DryRun, mayHaveEndedEarly, readDryRun } from './dry-run.ts';
 import { type Images, readImages } from './images.ts';
 import type { Network } from './project.ts';
 import { linesOf, parseJson, type Report } from './report.ts';
@@ -280,8 +280,7 @@ function containerOf(
   // Compose names every running container, so one that it omits is not known to be up to date. It also omits one
   // that is between two runs at that moment.
   const isOmitted = isRunning && actions.length === 0 && inspected.restartCount === 0 && !verdict?.isBatchWorker;
-  // A dry run that would change a network can end before it has named the containers.
-  const mayHaveExited = isOmitted && isVerification && dryRun.changedNetworks.size === 0;
+  const mayHaveExited = isOmitted && isVerification && !mayHaveEndedEarly(dryRun);
   const isHealthy = (health ?? 'healthy') === 'healthy' && checks.every(({ status }) => status !== 'critical');
   return {
     id: inspected.id,

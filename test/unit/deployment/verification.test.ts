@@ -54,9 +54,18 @@ describe('a new plan must be empty', () => {
       expect(verify(task)).toMatchObject({ refusal: '', steps: ['await running-or-completed 5'] });
     });
 
-    test('fails the deployment if Compose would change a network', () => {
-      const sections = { 'dry-run a': ' Network shop_default Removing' };
+    test.each([
+      ' Network shop_default Removing',
+      ' Network shop_default Creating',
+      `Volume "shop_data" exists but doesn't match configuration in compose file. Recreate (data will be lost)?`,
+    ])('fails the deployment if the dry run has ended with "%s"', (line) => {
+      const sections = { 'dry-run a': line };
       expect(verify({ ...sample, sections }).refusal).toContain('web on a is not as the file describes it');
+    });
+
+    test('fails the deployment in maintenance mode, for which no step waits', () => {
+      const running = { a: [{ ...web, check: 'maintenance' as const }] };
+      expect(verify({ ...sample, running }).refusal).toContain('web on a is not as the file describes it');
     });
 
     test('is still replaced by a deployment', () => {

@@ -49,7 +49,9 @@ function kindForUnchangedService(serviceOnHost: ServiceOnHost, recovery: Recover
   if (containers.length < service.replicas) return 'add-replicas';
   if (containers.some(({ status }) => status !== 'running' && status !== 'restarting'))
     return mayComplete(serviceOnHost) && containers.every(isCompleted) ? 'run-again' : 'start';
-  if (containers.some((each) => each.isInMaintenance)) return 'in-maintenance';
+  // No step waits for a service in maintenance mode, so nothing would show that its container still runs.
+  if (containers.some((each) => each.isInMaintenance))
+    return containers.some((each) => each.mayHaveExited) ? 'start' : 'in-maintenance';
   if (changesContainers(recovery)) return 'resume';
   const mustRegister = readinessOf(serviceOnHost).condition === 'registered';
   const isInService = (each: Container): boolean =>
