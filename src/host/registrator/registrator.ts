@@ -622,6 +622,8 @@ class Reconciler implements Registrator {
         if (this.#engineConnection.isUp) record.unansweredSinceMs = undefined;
       } catch (error) {
         record.hasFailed = true;
+        // The container keeps its service IDs until a step succeeds.
+        this.#services.confirmClaims(record);
         if (error instanceof EngineError && error.isOutage) record.unansweredSinceMs ??= beganMs;
         this.#handleFailure(record, error as Error);
       }

@@ -65,10 +65,18 @@ export class ContainerServices {
     return this.#claims.take(id, record.id, weak);
   }
 
+  /** Confirms the claims that the container keeps, so that the waiting containers report a conflict. */
+  confirmClaims(record: ContainerRecord, isKept: (id: string) => boolean = () => true): void {
+    for (const id of record.claims) {
+      for (const waiting of this.#claims.setConfirmed(id, record.id, isKept(id))) this.#deps.enqueue(waiting, false);
+    }
+  }
+
   /** Keeps the services of a container that has ended. Those that have a check become critical. */
   async keep(record: ContainerRecord, note: string): Promise<void> {
     const ids = this.idsOf(record);
     for (const id of ids) this.claim(record, id, true);
+    this.confirmClaims(record);
     for (const id of ids) {
       const service = this.#writer.cache.get(id);
       // Only the step that saw the stop can tell it from a crash.
@@ -137,10 +145,12 @@ export class ContainerServices {
         continue;
       }
       awaited.add(service.id);
+      if (!this.#claims.isConfirmed(service.id)) continue;
       found.push(
         `service ID ${service.id} is already used by container ${this.#nameOf(holder)}; set a different SERVICE_ID on one of them`,
       );
     }
+    this.confirmClaims(record, (id) => wanted.has(id) || record.hasFailed);
     const writeContext = {
       container: record.id,
       containerName: record.name,
