@@ -4,14 +4,7 @@
  * come first, then the newest rows. The functions are pure.
  */
 import type { DeployedContainer } from '../base/lib/index.ts';
-import type {
-  ContainerExit,
-  HealthCheck,
-  HostReport,
-  NodeInfo,
-  NodeService,
-  TimelineEvent,
-} from '../base/model/index.ts';
+import type { ContainerExit, HealthCheck, HostReport, NodeInfo, NodeService } from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
@@ -21,6 +14,7 @@ import type { HasSuccessor } from './findings/replacements.ts';
 import { capitalize, portText, formatFullList } from './format.ts';
 import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf, shownStateOf } from './instance-health.ts';
+import type { StatusEvent } from './service-changes.ts';
 import { stateChangeTimes } from './state-change-times.ts';
 
 export interface HostRow {
@@ -114,14 +108,14 @@ export function hostView(input: {
   readonly deployed?: readonly DeployedContainer[] | undefined;
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
-  readonly events: readonly Pick<TimelineEvent, 'kind' | 'serviceId' | 'at' | 'check'>[];
+  readonly events: readonly StatusEvent[];
   /** The node's address, which is shown for services without their own address. It is "" while it is unknown. */
   readonly nodeAddress?: string;
 }): HostView {
   const { containers, services, events, nodeAddress = '' } = input;
   const checksOf = checksByService(input.checks);
   const nodeChecks = checksOf('').filter(({ Status }) => Status !== 'passing');
-  const changedAt = stateChangeTimes(events);
+  const changedAt = stateChangeTimes(events, input.checks);
   const healthFields = (
     serviceId: string,
     startedMs?: number,

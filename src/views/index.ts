@@ -141,3 +141,4 @@ export {
   withExitCauses,
   withoutRepetitions,
 } from './timeline-exits.ts';
+export { isCheckEvent, lastServiceChanges } from './service-changes.ts';

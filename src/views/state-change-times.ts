@@ -1,6 +1,7 @@
 /** Finds out since when an instance has had its state, which also depends on the checks of its node. */
-import type { HealthCheck, TimelineEvent } from '../base/model/index.ts';
+import type { HealthCheck } from '../base/model/index.ts';
 import { sortChecks } from './instance-health.ts';
+import { checkChangeTimes, type StatusEvent } from './service-changes.ts';
 
 /**
  * Returns the wall-clock time in ms, or undefined if it is unknown.
@@ -9,9 +10,7 @@ import { sortChecks } from './instance-health.ts';
  */
 type ChangeTime = (serviceId: string, checks: readonly HealthCheck[], startedMs?: number) => number | undefined;
 
-export function stateChangeTimes(
-  events: readonly Pick<TimelineEvent, 'kind' | 'serviceId' | 'at' | 'check'>[],
-): ChangeTime {
+export function stateChangeTimes(events: readonly StatusEvent[], hostChecks: readonly HealthCheck[]): ChangeTime {
   const registeredAt = new Map<string, number>();
   const changedAt = new Map<string, number>();
   const nodeCheckChangedAt = new Map<string | undefined, number>();
@@ -20,6 +19,7 @@ export function stateChangeTimes(
     if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
     if (kind === 'turned' && serviceId === '') nodeCheckChangedAt.set(check, at);
   }
+  for (const [serviceId, at] of checkChangeTimes(events, hostChecks)) changedAt.set(serviceId, at);
   return (serviceId, checks, startedMs) => {
     const [worst] = sortChecks(checks);
     const ownMs = changedAt.get(serviceId) ?? startedMs;

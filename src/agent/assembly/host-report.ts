@@ -8,6 +8,7 @@ import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerExits } from '../deployed/container-exits.ts';
 import type { ContainerList } from '../host-report/container-list.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
+import type { LocalState } from '../local/local-state.ts';
 import type { Timeline } from '../local/timeline.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
@@ -22,12 +23,13 @@ export function assembleHostReporter(
     readonly registrators: readonly Registrator[];
     readonly lists: readonly ContainerList[];
     readonly timeline: Timeline;
+    readonly state: Pick<LocalState, 'checks'>;
     readonly exits: ContainerExits;
     readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   },
 ): HostReporter {
-  const { registrators, lists, timeline, exits, deployed, node } = local;
+  const { registrators, lists, timeline, state, exits, deployed, node } = local;
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
@@ -53,7 +55,8 @@ export function assembleHostReporter(
         lists,
         exits: exits.current,
         deployed,
-        events: timeline.read({ since: 0, container: '' }),
+        events: timeline.read({ since: 0, container: '', withChecks: true }),
+        checks: Array.from(state.checks.values(), ({ check }) => check),
         problems: problems.current.filter(({ code }) => !problemKinds[code].isListedSeparately),
       }),
     memberCount: () => membership.memberCount,

@@ -204,7 +204,15 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
   const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
   const deployed = assembleDeployedContainers(context, cluster, { registrators, lists, exits, state });
-  const hostReporter = assembleHostReporter(context, cluster, { registrators, lists, timeline, exits, deployed, node });
+  const hostReporter = assembleHostReporter(context, cluster, {
+    registrators,
+    lists,
+    timeline,
+    state,
+    exits,
+    deployed,
+    node,
+  });
   return {
     timeline,
     exits,

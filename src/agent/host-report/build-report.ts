@@ -5,15 +5,16 @@ import { type DeployedContainer, redactUrl, redactUrls } from '../../base/lib/in
 import {
   type AgentProblem,
   type ContainerExit,
+  type HealthCheck,
   type HostReport,
   hostReportBytesMax,
   needsAttention,
   type ReportedContainer,
-  type ServiceChange,
   type TimelineEvent,
 } from '../../base/model/index.ts';
 import { deployedContainer, hostReport, reportedContainer } from '../../base/model/wire/index.ts';
 import { type ContainerExplanation, packDecisions } from '../../host/registrator/index.ts';
+import { lastServiceChanges } from '../../views/index.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import type { ContainerList } from './container-list.ts';
 
@@ -32,6 +33,8 @@ interface ReportSources {
   readonly exits: readonly ContainerExit[];
   readonly deployed?: Pick<DeployedContainers, 'update' | 'withVerdicts'>;
   readonly events: readonly TimelineEvent[];
+  /** The current checks. They are needed only for the events of added and removed checks. */
+  readonly checks?: readonly HealthCheck[];
   readonly problems: readonly AgentProblem[];
 }
 
@@ -40,7 +43,8 @@ export interface PackedReport {
   readonly Decisions: Uint8Array | null;
 }
 
-export async function buildReport({ lists, exits, deployed, events, problems }: ReportSources): Promise<PackedReport> {
+export async function buildReport(sources: ReportSources): Promise<PackedReport> {
+  const { lists, exits, deployed, events, checks = [], problems } = sources;
   const engines = await Promise.all(lists.map(listContainers));
   const all = engines.flatMap(({ containers }) => containers);
   const isComplete = engines.every(({ error }) => error === undefined);
@@ -53,7 +57,7 @@ export async function buildReport({ lists, exits, deployed, events, problems }: 
     omittedContainers: all.length,
     exits,
     ...(assessed.length > 0 && { deployed: deployedThatFit(assessed) }),
-    changes: lastChanges(events),
+    changes: lastServiceChanges(events, checks).slice(-changesMax),
     problems: problems.slice(0, problemsMax),
   };
   // Very long names must leave space for the containers.
@@ -82,17 +86,6 @@ async function listContainers(
     if (!(error instanceof EngineError)) throw error;
     return failed(error.message);
   }
-}
-
-/** Returns the last change of each registered service, without the output of its checks. */
-function lastChanges(events: readonly TimelineEvent[]): readonly ServiceChange[] {
-  const changes = new Map<string, ServiceChange>();
-  for (const { kind, service, serviceId, at, from } of events) {
-    if (serviceId === '' || !['registered', 'turned', 'gone'].includes(kind)) continue;
-    changes.delete(serviceId);
-    if (kind !== 'gone') changes.set(serviceId, { kind, service, serviceId, at, ...(from && { from }) });
-  }
-  return [...changes.values()].slice(-changesMax);
 }
 
 /** Prefers the containers that have a fault. */

@@ -11,6 +11,7 @@ import type { Clock, EngineEvent } from '../../base/interfaces/index.ts';
 import { BoundedMap, ChangeIndex, isProbeContainerName } from '../../base/lib/index.ts';
 import type { ExitCause, HealthCheck, NodeService, TimelineEvent } from '../../base/model/index.ts';
 import { isStopSignal, ownershipOf, type RunFacts, shortId, signalNumber } from '../../host/registrator/index.ts';
+import { isCheckEvent } from '../../views/index.ts';
 import type { LocalStateEvent } from './local-state.ts';
 import { type LoopContainer, RestartLoops } from './timeline-loops.ts';
 import { EventQueue } from './timeline-queue.ts';
@@ -80,7 +81,7 @@ export class Timeline {
   }): readonly TimelineEvent[] {
     const { since, container, withChecks = false } = filter;
     return [...this.#events.list(), ...this.#loopEvents.list(), ...(withChecks ? this.#checkEvents.list() : [])]
-      .filter(({ kind }) => withChecks || !isAboutCheck(kind))
+      .filter((event) => withChecks || !isCheckEvent(event))
       .filter((event) => event.at > since && (container === '' || event.container === container))
       .sort((a, b) => a.index - b.index);
   }
@@ -180,9 +181,9 @@ export class Timeline {
     this.#changes.increment();
   }
 
-  #queueOf({ kind, container }: Pick<TimelineEvent, 'kind' | 'container'>, atMs: number): EventQueue {
-    if (this.#loops.isRepeating(container, atMs)) return this.#loopEvents;
-    return isAboutCheck(kind) ? this.#checkEvents : this.#events;
+  #queueOf(event: Pick<TimelineEvent, 'kind' | 'container'>, atMs: number): EventQueue {
+    if (this.#loops.isRepeating(event.container, atMs)) return this.#loopEvents;
+    return isCheckEvent(event) ? this.#checkEvents : this.#events;
   }
 
   #amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck'>): void {
@@ -199,8 +200,6 @@ export class Timeline {
     return this.#names.get(owner.container) ?? service.ID.split(':')[1] ?? '';
   }
 }
-
-const isAboutCheck = (kind: TimelineEvent['kind']): boolean => kind === 'check-set' || kind === 'check-removed';
 
 const kinds: ReadonlyMap<string, 'started' | 'stopping' | 'ended'> = new Map([
   ['start', 'started'],

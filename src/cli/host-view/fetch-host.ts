@@ -11,6 +11,7 @@ import type {
   NodeService,
   ReceivedHostReport,
   ReportedContainer,
+  ServiceChange,
   TimelineEvent,
   VirtualAddressesView,
 } from '../../base/model/index.ts';
@@ -20,6 +21,8 @@ import {
   type HostView,
   hostView,
   internalDnsHost,
+  isCheckEvent,
+  lastServiceChanges,
   listEngineErrors,
   runsWithoutEngine,
   successorsIn,
@@ -51,7 +54,9 @@ export interface Host {
   readonly deployed: readonly DeployedContainer[];
   /** The containers that are not running, with a reason such as "the container is exited (exit code 1)". */
   readonly stoppedContainers: readonly { readonly name: string; readonly reason: string }[];
+  /** The events, except those of added and removed checks. */
   readonly events: readonly TimelineEvent[];
+  readonly changes: readonly ServiceChange[];
   readonly isRegistratorEnabled: boolean;
   /** The wall-clock time at which the agent has begun to register containers, in ms. */
   readonly registeringSinceMs?: number | undefined;
@@ -76,7 +81,7 @@ export async function fetchHost(agent: AgentClient, { withReplacements = false }
     agent.json<HostResponses['services']>('GET', '/v1/agent/services'),
     agent.json<HostResponses['checks']>('GET', '/v1/agent/checks'),
     orMissing(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
-    orMissing(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
+    orMissing(agent.json<TimelineView>('GET', '/v1/agent/timeline', { query: { checks: true } })),
     orMissing(agent.json<ProblemsView>('GET', '/v1/agent/problems')),
     orMissing(agent.json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses')),
   ]);
@@ -120,7 +125,8 @@ export function hostOf(responses: HostResponses, endpoint: string, nowMs = Date.
     stoppedContainers: containers
       .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
-    events,
+    events: events.filter((event) => !isCheckEvent(event)),
+    changes: lastServiceChanges(events, Object.values(checks)),
     isRegistratorEnabled: engines.length > 0,
     registeringSinceMs: engines[0]?.status.backend?.sinceMs,
     isTaskSidecar: engines.some(({ status }) => status.engine.name === ecsTaskEndpoint),
@@ -135,8 +141,7 @@ export function hostOf(responses: HostResponses, endpoint: string, nowMs = Date.
 
 /** Returns what the agent would report of its host. */
 export function ownReport(host: Host): ReceivedHostReport {
-  const { name, isRegistratorEnabled, engineErrors, containers, exits, deployed, events, problems } = host;
-  const changes = events.filter(({ kind }) => kind === 'registered' || kind === 'turned');
+  const { name, isRegistratorEnabled, engineErrors, containers, exits, deployed, changes, problems } = host;
   return {
     node: name,
     status: 'alive',
@@ -147,7 +152,7 @@ export function ownReport(host: Host): ReceivedHostReport {
     omittedContainers: 0,
     exits,
     deployed,
-    changes: [...new Map(changes.map((event) => [event.serviceId, event])).values()],
+    changes,
     problems,
   };
 }

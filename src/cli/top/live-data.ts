@@ -30,11 +30,13 @@ const retryMs = 1_000;
 class BlockingQuery<T> {
   readonly #agent: AgentClient;
   readonly #path: string;
+  readonly #query: Readonly<Record<string, true>>;
   #index = 0;
 
-  constructor(agent: AgentClient, path: string) {
+  constructor(agent: AgentClient, path: string, query: Readonly<Record<string, true>> = {}) {
     this.#agent = agent;
     this.#path = path;
+    this.#query = query;
   }
 
   /** Returns the response (undefined for a 404) and the delay before the next query. */
@@ -44,7 +46,7 @@ class BlockingQuery<T> {
     // index. The index is therefore reset before the request.
     this.#index = 0;
     const { status, headers, body } = await this.#agent.request('GET', this.#path, {
-      query: lastIndex === 0 ? {} : { index: lastIndex, wait: `${waitS}s` },
+      query: lastIndex === 0 ? this.#query : { ...this.#query, index: lastIndex, wait: `${waitS}s` },
       timeoutMs: lastIndex === 0 ? requestTimeoutMs : blockingTimeoutMs,
       signal,
     });
@@ -110,8 +112,8 @@ export async function watchHost(
       failing.add(name);
       onFailure(isDenied);
     };
-  const follow = (name: 'registrator' | 'timeline'): Promise<void> => {
-    const blockingQuery = new BlockingQuery<HostResponses[typeof name]>(agent, `/v1/agent/${name}`);
+  const follow = (name: 'registrator' | 'timeline', query: Readonly<Record<string, true>> = {}): Promise<void> => {
+    const blockingQuery = new BlockingQuery<HostResponses[typeof name]>(agent, `/v1/agent/${name}`, query);
     const runQuery = async (): Promise<number> => {
       const { data, nextMs } = await blockingQuery.fetch(signal);
       put(name, { [name]: data });
@@ -142,7 +144,7 @@ export async function watchHost(
   };
   await Promise.all([
     follow('registrator'),
-    follow('timeline'),
+    follow('timeline', { checks: true }),
     repeatQuery(poll, failed('services'), waitForChange, signal),
   ]);
 }

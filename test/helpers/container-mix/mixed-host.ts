@@ -208,12 +208,13 @@ async function sendReport({ agent, timeline, exits, list, deployed }: AgentParts
   // The server has no agent, so its node would lack a report.
   await caller.call('Catalog.Deregister', { Datacenter: 'dc1', Node: serverMember.Name });
   await list.renew();
-  const events = timeline.read({ since: 0, container: '' });
+  const events = timeline.read({ since: 0, container: '', withChecks: true });
   const { Report, Decisions } = await buildReport({
     lists: [list],
     exits: exits.current,
     deployed,
     events,
+    checks: Array.from(agent.state.checks.values(), ({ check }) => check),
     problems: [],
   });
   const received = decodeShape(hostReport, encodeShape(hostReport, Report));

@@ -175,3 +175,20 @@ test('the timeline shows a pause only while it lasts, and omits the containers o
   expect(JSON.stringify(await read())).not.toMatch(/portolan-doctor|check-set|check-removed/);
   expect(await output(host, 'ps')).not.toContain('portolan-doctor');
 });
+
+test('every view dates the state of a paused container from the pause, and then from its end', async () => {
+  const host = await start(planContainers([{ project: 'shop', kinds: ['tcp-service'] }]));
+  const { engine, clock } = host.agent;
+  const { id } = host.containers[0]!;
+  const expectChange = async (change: () => void, state: string) => {
+    const changedMs = clock.wallMs();
+    change();
+    await host.settle();
+    for (const { rows } of [(await fetchHost(host.client)).view, await nodePageView(host)]) {
+      expect(rows).toMatchObject([{ state }]);
+      expect(rows[0]!.since).toBeGreaterThanOrEqual(changedMs);
+    }
+  };
+  await expectChange(() => engine.pause(id), 'critical');
+  await expectChange(() => engine.unpause(id), 'passing');
+});

@@ -27,7 +27,7 @@ export interface Host {
  */
 export function useHost(): Live<Host> {
   const registrator = useLive<RegistratorView>('/v1/agent/registrator');
-  const timeline = useLive<TimelineView>('/v1/agent/timeline');
+  const timeline = useLive<TimelineView>('/v1/agent/timeline?checks');
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
   const nodeAddress = useLive<AgentSelf>('/v1/agent/self').data?.Member.Addr ?? '';
