@@ -350,6 +350,9 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     await waitUntil(
       'equal registrations',
       async () => {
+        // Both catalogs can be equal before the first result of this check, and then differ until each has it.
+        const { checks } = await readCatalog(routing, 'real');
+        if (checks.find(({ CheckID }) => CheckID === 'refused')?.Status !== 'critical') return false;
         const [expected, actual] = await both();
         // The order of keys is ignored, because Consul encodes maps in random order.
         return isDeepStrictEqual(expected, actual);
