@@ -197,6 +197,8 @@ export class ContainerExits implements Indexed {
       case 'died':
         return this.#exited(id, attributes, engineMs);
       case 'stop':
+        // Docker can report the stop before the exit, and without SIGTERM if the program has just ended by itself.
+        if (this.#signals.has(id)) this.#note(id, { stopMs: nowMs });
         if (entry === undefined) return this.#otherEnded(id, 'stopped', undefined);
         resetCrashes(entry);
         return this.#update(entry, { cause: 'stopped' });

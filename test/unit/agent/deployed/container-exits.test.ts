@@ -43,6 +43,9 @@ test.each([
   ['the removal of a crashed container', 'die 1, wait 5000, destroy', 'stopped'],
   ['the removal of a container in a restart loop', 'die 1, start, die 1, destroy', 'stopped'],
   ['docker stop in a restart loop', 'die 1, stop', 'stopped'],
+  ['docker stop just as the program crashes', 'die 3, start, kill 9, stop, die 3, wait 3000', 'stopped'],
+  ['docker stop that sends no signal', 'start, stop, die 3', 'stopped'],
+  ['a crash after docker restart', 'start, kill 15, stop, die 143, start, die 1', 'crashed'],
 ])('%s (%s) has the cause %s', async (_, script, cause) => {
   expect(await play(script)).toMatchObject([{ container: 'orders-1', services: ['orders'], cause }]);
 });
