@@ -174,7 +174,7 @@ function identityOf(name: string, address: string, id: string): NodeIdentity {
 interface CatalogView {
   readonly node: CallReply<'Catalog.NodeServiceList'>['NodeServices']['Node'];
   readonly services: readonly { readonly ID: string; readonly ModifyIndex: number }[];
-  readonly checks: readonly { readonly CheckID: string; readonly ModifyIndex: number }[];
+  readonly checks: readonly { readonly CheckID: string; readonly Status: string; readonly ModifyIndex: number }[];
 }
 
 /** Reads a node's entries from the catalog, except the serfHealth check that the leader manages. */
