@@ -1,4 +1,5 @@
 /** Formats aligned tables, wrapped paragraphs and coloured text for the terminal. */
+import { eastAsianWidth } from 'get-east-asian-width';
 
 /** The width of help text, in columns. */
 const lineWidth = 80;
@@ -23,42 +24,59 @@ export function escapeLine(text: string): string {
   return escapeControls(text.replaceAll('\n', '\\n'));
 }
 
-/** Returns the number of characters in `text`, excluding colour codes. */
-function widthOf(text: string): number {
-  return Array.from(text.replaceAll(escapes, '')).length;
+/** Returns whether each character of `text` is printable ASCII, which takes one cell. */
+export function isPrintableAscii(text: string): boolean {
+  return /^[ -~]*$/.test(text);
 }
 
-/**
- * Formats a table in which each column is as wide as its widest cell. The last column is not padded.
- * @returns the lines, without a trailing newline.
- */
-export function formatTable(rows: readonly (readonly string[])[], gap = 2): string {
+/** Returns the width of `text` on a terminal, in cells. Colour codes, combining marks and format characters take none. */
+export function widthOf(text: string): number {
+  if (isPrintableAscii(text)) return text.length;
+  let width = 0;
+  for (const character of text.replaceAll(escapes, '')) {
+    if (!/[\p{Mn}\p{Me}\p{Cf}]/u.test(character)) width += eastAsianWidth(character.codePointAt(0)!);
+  }
+  return width;
+}
+
+/** Appends spaces until `text` is `width` cells wide. */
+export function padText(text: string, width: number): string {
+  return text + ' '.repeat(Math.max(0, width - widthOf(text)));
+}
+
+/** Returns a line for each row, with aligned columns. The last cell of a row is not padded and widens no column. */
+export function tableLines(rows: readonly (readonly string[])[], gap = 2): string[] {
   const widths: number[] = [];
   for (const row of rows) {
-    for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, widthOf(cell));
+    for (const [i, cell] of row.slice(0, -1).entries()) widths[i] = Math.max(widths[i] ?? 0, widthOf(cell));
   }
-  return rows
-    .map((row) =>
-      row
-        .map((cell, i) => (i === row.length - 1 ? cell : cell + ' '.repeat(widths[i]! + gap - widthOf(cell))))
-        .join(''),
-    )
-    .join('\n');
+  return rows.map((row) =>
+    row.map((cell, i) => (i === row.length - 1 ? cell : padText(cell, widths[i]! + gap))).join(''),
+  );
 }
 
-/** Breaks a paragraph into lines that begin with `indent` spaces. */
-export function wrap(paragraph: string, indent: number): string[] {
+/** Joins the {@link tableLines}, without a trailing newline. */
+export function formatTable(rows: readonly (readonly string[])[], gap?: number): string {
+  return tableLines(rows, gap).join('\n');
+}
+
+/** Wraps text at spaces into lines of at most `width` cells. A longer word gets its own line. */
+export function wrapText(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';
-  for (const word of paragraph.split(' ')) {
-    if (line !== '' && indent + line.length + 1 + word.length > lineWidth) {
+  for (const word of text.split(' ')) {
+    const longer = line === '' ? word : `${line} ${word}`;
+    if (line !== '' && widthOf(longer) > width) {
       lines.push(line);
       line = word;
-    } else {
-      line += (line === '' ? '' : ' ') + word;
-    }
+    } else line = longer;
   }
-  return [...lines, line].map((text) => ' '.repeat(indent) + text);
+  return [...lines, line];
+}
+
+/** Breaks a paragraph of help text into lines that begin with `indent` spaces. */
+export function wrap(paragraph: string, indent: number): string[] {
+  return wrapText(paragraph, lineWidth - indent).map((line) => ' '.repeat(indent) + line);
 }
 
 const colors = { green: 32, yellow: 33, red: 31 } as const;

@@ -1,6 +1,7 @@
 /** The result of `doctor NAME` and `doctor -cluster`, and its output. The functions are pure. */
 import type { Finding, WordedRemedy } from '../../views/index.ts';
-import { type Line, printable, styled, widthOf } from '../host-view/index.ts';
+import { type Line, printable, styled } from '../host-view/index.ts';
+import { tableLines } from '../text-formatting.ts';
 
 /** Lines about a container's own state, HEALTHCHECK and log. */
 type Evidence = readonly string[];
@@ -69,15 +70,6 @@ export function diagnosisLines(diagnosis: Diagnosis): readonly Line[] {
   ];
 }
 
-/** Pads every cell except the last of each row. */
 function table(rows: readonly (readonly string[])[]): Line[] {
-  const cells = rows.map((row) => row.map(printable));
-  const widths: number[] = [];
-  for (const row of cells) {
-    for (const [column, cell] of row.slice(0, -1).entries())
-      widths[column] = Math.max(widths[column] ?? 0, widthOf(cell));
-  }
-  const padded = (cell: string, column: number): string =>
-    cell + ' '.repeat(Math.max(0, (widths[column] ?? 0) - widthOf(cell)));
-  return cells.map((row) => [styled(`  ${row.map(padded).join('  ')}`)]);
+  return tableLines(rows.map((row) => row.map(printable))).map((line) => [styled(`  ${line}`)]);
 }

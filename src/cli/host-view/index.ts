@@ -6,7 +6,6 @@ export {
   printable,
   styled,
   styledCause,
-  widthOf,
   widthOfLine,
   toAnsi,
 } from './styled-text.ts';

@@ -1,8 +1,9 @@
 /** Renders the agent's problems above the containers in `ps` and `top`. */
 import type { AgentProblem } from '../../base/model/index.ts';
 import { count, type Finding, type Known, problemHeading, wordRemedy } from '../../views/index.ts';
+import { wrapText } from '../text-formatting.ts';
 import type { Host } from './fetch-host.ts';
-import { type Line, printable, styled, wrapText } from './styled-text.ts';
+import { type Line, printable, styled } from './styled-text.ts';
 
 /** The maximum number of problems shown. The rest are only counted, so that the containers stay visible. */
 const shownProblemsMax = 3;

@@ -3,19 +3,10 @@
  * status glyph on it, and the other columns after it. The functions are pure.
  */
 import { isHealthy, type State } from '../../views/index.ts';
+import { widthOf, wrapText } from '../text-formatting.ts';
 import type { Glyphs } from './glyphs.ts';
 import { styleOf } from './row-field-formatting.ts';
-import {
-  truncate,
-  truncateLine,
-  type Line,
-  type Span,
-  printable,
-  styled,
-  styledCause,
-  widthOf,
-  wrapText,
-} from './styled-text.ts';
+import { truncate, truncateLine, type Line, type Span, printable, styled, styledCause } from './styled-text.ts';
 
 /** The minimum width of a column that is shrunk to fit, in cells. */
 const columnWidthMin = 12;

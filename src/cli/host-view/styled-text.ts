@@ -2,6 +2,7 @@
  * Represents terminal lines as spans of styled text, measured in cells. All text passes through {@link styled}, which
  * replaces control and bidirectional characters, so that names and check output cannot control the terminal.
  */
+import { isPrintableAscii, widthOf } from '../text-formatting.ts';
 
 /** The style of a span. Only `critical` and `warning` have a colour, so that problems stand out. */
 export type TextStyle = 'critical' | 'warning' | 'dim' | 'strong';
@@ -21,16 +22,10 @@ const codes: Readonly<Record<TextStyle, string>> = { critical: '1;31', warning: 
  * because they have no width and many act as terminal commands.
  */
 const unprintable = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
-/** Combining marks, which have zero width. */
-const combiningMarks = /[\p{Mn}\p{Me}]/u;
-/** Characters that are two cells wide: East Asian scripts, fullwidth forms and emoji. */
-const wide =
-  /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{17000}-\u{18cff}\u{1b000}-\u{1b2ff}\u{20000}-\u{3fffd}]/u;
-const ascii = /^[ -~]*$/;
 
 /** Makes untrusted text safe to print on a terminal. */
 export function printable(text: string): string {
-  return ascii.test(text) ? text : text.replaceAll('\t', ' ').replaceAll(unprintable, '?');
+  return isPrintableAscii(text) ? text : text.replaceAll('\t', ' ').replaceAll(unprintable, '?');
 }
 
 export function styled(text: string, style?: TextStyle): Span {
@@ -40,25 +35,13 @@ export function styled(text: string, style?: TextStyle): Span {
 
 export const styledCause = (text: string): Span => ({ ...styled(text, 'dim'), keepsEnd: true });
 
-function cellsOf(character: string): number {
-  return wide.test(character) ? 2 : combiningMarks.test(character) ? 0 : 1;
-}
-
-/** Returns the width of printable text, in cells. */
-export function widthOf(text: string): number {
-  if (ascii.test(text)) return text.length;
-  let width = 0;
-  for (const character of text) width += cellsOf(character);
-  return width;
-}
-
 /** Returns the longest prefix of `text` that fits into `width` cells. */
 function prefixThatFits(text: string, width: number): string {
-  if (ascii.test(text)) return text.slice(0, Math.max(0, width));
+  if (isPrintableAscii(text)) return text.slice(0, Math.max(0, width));
   let used = 0;
   let shown = '';
   for (const character of text) {
-    used += cellsOf(character);
+    used += widthOf(character);
     if (used > width) break;
     shown += character;
   }
@@ -121,18 +104,4 @@ export function toAnsi(line: Line, color: boolean): string {
       return style === undefined || !color || shown === '' ? shown : `\u001b[${codes[style]}m${shown}\u001b[0m`;
     })
     .join('');
-}
-
-/** Wraps text at spaces into lines of at most `width` cells. A longer word gets its own line. */
-export function wrapText(text: string, width: number): string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of text.split(' ')) {
-    const longer = line === '' ? word : `${line} ${word}`;
-    if (line !== '' && widthOf(longer) > width) {
-      lines.push(line);
-      line = word;
-    } else line = longer;
-  }
-  return [...lines, line];
 }

@@ -8,8 +8,9 @@ import {
   withExitCauses,
   withoutRepetitions,
 } from '../../views/index.ts';
+import { widthOf } from '../text-formatting.ts';
 import { styleOf } from './row-field-formatting.ts';
-import { type Line, styled, widthOf } from './styled-text.ts';
+import { type Line, styled } from './styled-text.ts';
 
 /** The maximum number of events to draw. The agent stores more, and the web UI shows them. */
 const shownMax = 300;

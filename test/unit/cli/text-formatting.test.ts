@@ -1,6 +1,6 @@
 // Tests tables, wrapping and colours.
 import { describe, expect, test } from 'vitest';
-import { formatTable, paint, wrap } from '../../../src/cli/text-formatting.ts';
+import { formatTable, paint, widthOf, wrap } from '../../../src/cli/text-formatting.ts';
 
 describe('a table', () => {
   test('each table column is as wide as its widest cell, and the last column is not padded', () => {
@@ -13,16 +13,26 @@ describe('a table', () => {
     ).toBe('Node    ID       DC\na       long-id  dc1\nlonger           x');
   });
 
-  test('a table measures cell width in characters and ignores colour escape sequences', () => {
-    const lines = formatTable([
-      [paint('grün', 'green', true), '1'],
-      ['abcd', '2'],
-      ['😀bcd', '3'],
-    ]).split('\n');
-    // oxlint-disable-next-line no-control-regex
-    const plain = lines.map((line) => Array.from(line.replaceAll(/\u001b\[\d+m/g, '')).length);
-    expect(plain).toEqual([7, 7, 7]);
+  test('a table measures its columns in terminal cells and ignores colour escape sequences', () => {
+    const green = paint('grün', 'green', true);
+    const lines = formatTable([green, 'abcd', '😀cd', '日本', 'e\u0301'].map((cell) => [cell, '|'])).split('\n');
+    expect(lines).toEqual([`${green}  |`, 'abcd  |', '😀cd  |', '日本  |', 'e\u0301     |']);
   });
+
+  test('the last cell of a short row does not widen its column', () => {
+    expect(formatTable([['a', 'b', 'c'], ['a long note']])).toBe('a  b  c\na long note');
+  });
+});
+
+test.each([
+  ['fullwidth letters', 'ＡＢ', 4],
+  ['halfwidth katakana', 'ｱｲ', 2],
+  ['a kana with a combining mark', 'か\u3099', 2],
+  ['a flag', '🇩🇪', 2],
+  ['the symbols of the host table', '●│…', 3],
+  ['a zero-width space', 'a\u200bb', 2],
+])('the width of %s is that on a terminal', (_name, text, cells) => {
+  expect(widthOf(text)).toBe(cells);
 });
 
 test('a paragraph wraps at 80 columns, including the indentation', () => {
