@@ -7,6 +7,8 @@ const spareProcessesMin = 32;
 const spareMemoryBytesMin = 16 * 1024 * 1024;
 /** These runtimes have their own kernel, whose socket tables may be incomplete. */
 const sandboxRuntimes = /runsc|gvisor|kata|krun/i;
+/** The parent cgroups that the engines choose by themselves. Rootless Podman reports its default. */
+const defaultParents = /^\/?(?:docker|libpod_parent|(?:system|machine|user)\.slice)?$/;
 
 /**
  * Returns undefined unless the command could harm the container or give a misleading result.
@@ -17,15 +19,25 @@ export async function findTableObstacle(
   inspect: ContainerInspect,
   signal: AbortSignal,
 ): Promise<'sandboxed' | 'near_limit' | undefined> {
-  if (sandboxRuntimes.test(inspect.OCIRuntime ?? inspect.HostConfig?.Runtime ?? '')) return 'sandboxed';
+  if (isSandboxed(inspect)) return 'sandboxed';
   return (await isNearLimit(engine, inspect, signal)) ? 'near_limit' : undefined;
 }
 
-async function isNearLimit(
+export function isSandboxed(inspect: ContainerInspect): boolean {
+  return sandboxRuntimes.test(inspect.OCIRuntime ?? inspect.HostConfig?.Runtime ?? '');
+}
+
+/**
+ * Whether a command could exceed a limit of memory or processes. No engine reports the limits and usage of a parent
+ * cgroup, such as that of an ECS task or a pod, so those may always be near.
+ * @throws EngineError
+ */
+export async function isNearLimit(
   engine: DockerEngine,
   { Id, HostConfig }: ContainerInspect,
   signal: AbortSignal,
 ): Promise<boolean> {
+  if (!defaultParents.test(HostConfig?.CgroupParent ?? '')) return true;
   const userLimits = (HostConfig?.Ulimits ?? []).filter(({ Name = '' }) => /nproc$/i.test(Name));
   const processesMax = lowestLimit([HostConfig?.PidsLimit, ...userLimits.map(({ Soft }) => Soft)]);
   const memoryBytesMax = lowestLimit([HostConfig?.Memory]);

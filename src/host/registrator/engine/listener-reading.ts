@@ -1,0 +1,40 @@
+/** Reads what a container listens on, without a connection to it. */
+import type { ContainerInspect, DockerEngine } from '../../../base/interfaces/index.ts';
+import { type Listener, listenersIn } from '../../../base/lib/index.ts';
+import {
+  readSocketTables,
+  type TableOptions,
+  type TableRequest,
+  unreadable,
+  type UnreadTables,
+} from './socket-tables.ts';
+
+export type ListenerReading = { readonly kind: 'read'; readonly listeners: readonly Listener[] } | UnreadTables;
+
+/** The lines that a command prints of each table. A server can have millions of connections. */
+const linesMax = 4_096;
+/** Matches a socket that is not in the state LISTEN (0A). The kernel prints all TCP listeners before those. */
+const otherSocket = /:[\dA-F]{4} 0[^A] /;
+
+const request: TableRequest = {
+  names: ['tcp', 'tcp6', 'udp', 'udp6'],
+  // The longest lines, those of IPv6, have about 180 bytes.
+  bytesMax: linesMax * 256,
+  until: otherSocket,
+  argv: ['grep', '-h', '-m', String(linesMax), '.'],
+};
+
+/** The TCP listeners are complete. Of thousands of UDP sockets, some may be missing. The promise never rejects. */
+export async function readListeners(
+  engine: DockerEngine,
+  inspect: ContainerInspect,
+  signal: AbortSignal,
+  options?: TableOptions,
+): Promise<ListenerReading> {
+  const reading = await readSocketTables(engine, inspect, request, signal, options);
+  if (reading.kind !== 'read') return reading;
+  if (reading.tables.some(mayLackListeners)) return unreadable;
+  return { kind: 'read', listeners: listenersIn(reading.tables.join('\n')) };
+}
+
+const mayLackListeners = (table: string): boolean => !otherSocket.test(table) && table.split('\n').length > linesMax;
