@@ -7,4 +7,5 @@ export function copyManual(root) {
   const output = join(root, 'dist', 'ui', 'manual');
   rmSync(output, { recursive: true, force: true });
   cpSync(join(root, 'docs'), output, { recursive: true, filter: (path) => basename(path) !== 'images' });
+  cpSync(join(root, 'CHANGELOG.md'), join(output, 'CHANGELOG.md'));
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-const sources = ['package.json', 'tsconfig.json', 'src', 'docs', 'deploy/build'];
+const sources = ['package.json', 'tsconfig.json', 'src', 'docs', 'CHANGELOG.md', 'deploy/build'];
 
 /** Installs the packages and builds the bundle from the sources in `folder`. */
 function build(folder) {

@@ -48,7 +48,8 @@ function bundleIsFresh() {
 /** Copies a changed manual into an existing build. This needs neither the packages nor a new bundle. */
 function updateManual() {
   const copy = statSync(join(root, 'dist', 'ui', 'manual', 'README.md'), { throwIfNoEntry: false });
-  if (copy === undefined || copy.mtimeMs < newestMtimeMs(join(root, 'docs'))) copyManual(root);
+  const changedMs = Math.max(newestMtimeMs(join(root, 'docs')), statSync(join(root, 'CHANGELOG.md')).mtimeMs);
+  if (copy === undefined || copy.mtimeMs < changedMs) copyManual(root);
 }
 
 function installPackages() {

@@ -185,7 +185,7 @@ describe.skipIf(skip)('the image', () => {
   }, 300_000);
 
   test('the image starts from a clone that only its owner can read', async () => {
-    const context = 'Dockerfile LICENSE package.json package-lock.json deploy/build src docker docs dist';
+    const context = 'Dockerfile LICENSE package.json package-lock.json deploy/build src docker docs CHANGELOG.md dist';
     await run(
       'sh',
       ['-c', `tar -c --mode=go-rwx --exclude=dist/parts/cache ${context} | docker build -q -t private -`],

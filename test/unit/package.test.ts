@@ -58,7 +58,11 @@ test.each(['docker-modem', 'light-my-request'])(
 
 test('the package can build itself: it includes the sources, and its executable exists before the build', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);
-  for (const name of ['deploy', 'dist', 'src', 'tsconfig.json']) expect(files).toContain(name);
+  for (const name of ['deploy', 'dist', 'src', 'tsconfig.json', 'docs', 'CHANGELOG.md']) expect(files).toContain(name);
+});
+
+test('the built-in manual has the changelog', () => {
+  expect(existsSync(resolve(root, 'dist/ui/manual/CHANGELOG.md'))).toBe(true);
 });
 
 test('the executable starts without the ES module loader of Node.js', () => {

@@ -393,4 +393,16 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await page.locator('.manual').getByRole('link', { name: 'Security' }).first().click();
     await page.getByRole('heading', { level: 1, name: 'Security' }).waitFor();
   });
+
+  test('the manual links to the changelog, and the changelog links back', async () => {
+    const page = await ui.open('dc1/manual/operations/upgrade', '');
+    const manual = page.locator('.manual');
+    await manual.getByRole('link', { name: 'changelog' }).first().click();
+    await page.getByRole('heading', { level: 1, name: 'Changelog' }).waitFor();
+    await manual.getByRole('link', { name: 'earlier versions' }).click();
+    await manual.locator('h2:focus').getByText('0.10.0', { exact: true }).waitFor();
+    await expectAccessible(page);
+    await manual.getByRole('link', { name: 'upgrade', exact: true }).first().click();
+    await page.getByRole('heading', { level: 1, name: 'Upgrade and rollback' }).waitFor();
+  });
 });

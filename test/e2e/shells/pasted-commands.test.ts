@@ -11,6 +11,7 @@ import { completionNodes } from '../../../src/cli/command-table.ts';
 import { completionScript } from '../../../src/cli/completion.ts';
 import { examples } from '../../../src/cli/help-examples.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
+import { manualPages } from '../../helpers/manual-pages.ts';
 import { pasteIntoZsh, shouldTestZsh } from '../../helpers/zsh.ts';
 import { recordCalls } from './recorded-calls.ts';
 
@@ -21,9 +22,7 @@ const filesIn = (folder: string, suffix: string): string[] =>
     .filter((name) => name.endsWith(suffix))
     .map((name) => `${folder}/${name}`);
 
-const pageBlocks = ['README.md', 'deploy/README.md', 'ecs/README.md', ...filesIn('docs', '.md')].flatMap((file) =>
-  commandBlocks(read(file)).map(({ code }) => ({ file, code })),
-);
+const pageBlocks = manualPages.flatMap((file) => commandBlocks(read(file)).map(({ code }) => ({ file, code })));
 /** A Compose file lists its commands in indented comments. */
 const composeBlocks = filesIn('compose', '.yaml').flatMap((file) => {
   const lines = read(file).match(/(?<=^# {3})(?:[a-z]|\w+=).*/gm);

@@ -1,6 +1,6 @@
 // Checks that the links, anchors, commands, flags and keys in the manual exist, and that its example configurations
 // load.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { problemKinds } from '../../../src/base/interfaces/index.ts';
@@ -9,6 +9,7 @@ import { completionNodes, findCommand } from '../../../src/cli/command-table.ts'
 import { ownArguments } from '../../../src/cli/workstation/script-command.ts';
 import { agentFlags, loadConfig } from '../../../src/base/config/index.ts';
 import { commandBlocks } from '../../helpers/manual-blocks.mjs';
+import { manualPages } from '../../helpers/manual-pages.ts';
 import { type Tier, tiersIn } from '../../helpers/tiers.ts';
 import { keyNames } from './tables.ts';
 
@@ -18,14 +19,7 @@ const tierOfSuffix: Readonly<Record<string, Tier>> = {
   ', before a release': 'release',
   ', every night': 'nightly',
 };
-const pages = [
-  'README.md',
-  'deploy/README.md',
-  'ecs/README.md',
-  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.md'))
-    .map((name) => `docs/${name}`),
-].map((name) => ({ name, text: readFileSync(join(root, name), 'utf8') }));
+const pages = manualPages.map((name) => ({ name, text: readFileSync(join(root, name), 'utf8') }));
 
 const blocksOf = (text: string, language: string): string[] =>
   [...text.matchAll(/^( *)```(\w*)\n([^]*?)^ *```$/gm)].flatMap(([, indent = '', kind, code = '']) =>

@@ -80,9 +80,22 @@ test('a release gets its files when it is created, because an immutable release 
   expect(attachPackage('v1.0.0-rc.1', false)).toEqual([expect.stringMatching(/ --prerelease$/)]);
 });
 
+test('the first job fails for a tag without release notes, and the release gets those notes', () => {
+  const commandsOf = (job: string): string[] => jobOf('release.yml', job).steps.map(({ run = '' }) => run);
+  const printNotes = commandsOf('package').find((command) => command.includes('release-notes.mjs'))!;
+  const env = { PATH: process.env['PATH'], GITHUB_SERVER_URL: 'https://example.com', GITHUB_REPOSITORY: 'a/b' };
+  const statusFor = (tag: string): number | null =>
+    spawnSync('bash', ['--norc', '-ec', printNotes], { cwd: root, env: { ...env, GITHUB_REF_NAME: tag } }).status;
+  expect(['v0.10.0', 'v0.0.1'].map(statusFor)).toEqual([0, 1]);
+  for (const job of ['ci', 'release']) expect(jobOf('release.yml', job)).toMatchObject({ needs: 'package' });
+
+  expect(commandsOf('publish')).toContain(`${printNotes} >release-notes.md`);
+  expect(attachPackage('v1.0.0', false)).toEqual([expect.stringContaining(' --notes-file release-notes.md')]);
+});
+
 test('a repeated job completes and publishes the draft of an interrupted one', () => {
   expect(attachPackage('v1.0.0', true)).toEqual([
     'release upload v1.0.0 release/a.json release/b.tgz --clobber',
-    'release edit v1.0.0 --draft=false',
+    'release edit v1.0.0 --notes-file release-notes.md --draft=false',
   ]);
 });

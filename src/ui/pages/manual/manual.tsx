@@ -6,9 +6,10 @@ import { Loaded } from '../../components/loaded.tsx';
 import { useLive } from '../../data/live-query.ts';
 import { currentHash, manualUrl } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
+import { resolveLink } from './link-target.ts';
 import { type Block, parseBlocks, parseInline } from './markdown.ts';
 
-/** @param page The path of the page below `docs/` without its extension, or "" for the table of contents. */
+/** @param page The path of the page in the built-in manual without its extension, or "" for the table of contents. */
 export function ManualPage({ page }: { readonly page: string }): JSX.Element {
   const file = `${page || 'README'}.md`;
   const live = useLive<readonly Block[]>(`${settings.contentPath}manual/${encodeURI(file)}`, parseBlocks);
@@ -108,12 +109,11 @@ function Link(props: { readonly target: string; readonly file: string; readonly 
       </a>
     );
   }
-  const { pathname, hash } = new URL(target, `file:///docs/${props.file}`);
-  const page = /^\/docs\/(.*\.md)$/.exec(pathname)?.[1];
-  if (page !== undefined) return <a href={manualUrl(page + hash)}>{label}</a>;
+  const resolved = resolveLink(target, props.file);
+  if (resolved.type === 'page') return <a href={manualUrl(resolved.page)}>{label}</a>;
   return (
     <>
-      {label} <span class="muted">({pathname.slice(1)} in the package)</span>
+      {label} <span class="muted">({resolved.path} in the package)</span>
     </>
   );
 }

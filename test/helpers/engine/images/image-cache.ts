@@ -14,6 +14,7 @@ const repository = resolve(import.meta.dirname, '../../../..');
 const inputs = [
   ...['Dockerfile', '.dockerignore', 'LICENSE', 'package.json', 'deploy/build', 'docker', 'docs', 'src', 'dist'],
   ...['.cache/base-images/node-24-bookworm-slim.tar', '.cache/base-images/busybox-1.36.tar'],
+  'CHANGELOG.md',
   'test/helpers/engine/images/busybox-images.ts',
 ];
 

@@ -1,10 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { resolveLink } from '../../../../src/ui/pages/manual/link-target.ts';
 import { type Block, parseBlocks, parseInline } from '../../../../src/ui/pages/manual/markdown.ts';
 
 const docs = join(import.meta.dirname, '../../../../docs');
-const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+const pages = [...readdirSync(docs, { recursive: true, encoding: 'utf8' }), '../CHANGELOG.md'].filter((name) =>
+  name.endsWith('.md'),
+);
 
 test('headings, tables and nested lists are parsed, and comments are dropped', () => {
   const text =
@@ -34,6 +37,17 @@ test('code spans, links and line breaks are parsed, and other HTML stays text', 
     { type: 'link', text: '`c[]`', target: 'd.md#e' },
     { type: 'text', text: ' <i>' },
   ]);
+});
+
+test.each([
+  ['guides/cluster.md', '../README.md#start', { type: 'page', page: 'README.md#start' }],
+  ['guides/cluster.md', '../../README.md', { type: 'file', path: 'README.md' }],
+  ['operations/upgrade.md', '../../CHANGELOG.md#0100', { type: 'page', page: 'CHANGELOG.md#0100' }],
+  ['CHANGELOG.md', '#0100', { type: 'page', page: 'CHANGELOG.md#0100' }],
+  ['CHANGELOG.md', 'docs/installation.md#npm', { type: 'page', page: 'installation.md#npm' }],
+  ['CHANGELOG.md', 'ecs/README.md#draining', { type: 'file', path: 'ecs/README.md' }],
+])('a link from %s to %s is resolved as in the repository', (file, target, expected) => {
+  expect(resolveLink(target, file)).toEqual(expected);
 });
 
 function proseOf(block: Block): readonly string[] {
