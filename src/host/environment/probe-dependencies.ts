@@ -1,6 +1,6 @@
 /** Defines the dependencies of the probes and their shared timeout helper. */
 import type { Clock, DockerEngine, Timer } from '../../base/interfaces/index.ts';
-import { withTimeout } from '../../base/lib/index.ts';
+import { startTimeout, withTimeout } from '../../base/lib/index.ts';
 import type { InterfaceAddress } from '../../base/model/index.ts';
 
 /** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
@@ -40,20 +40,11 @@ export class ProbeTimeoutError extends Error {}
 const timeoutStepMs = 50;
 
 /**
- * Starts a timeout that excludes the time during which this process is blocked or gets no CPU. It counts down in short
- * steps, and a step that fires late still counts as one step.
- *
- * An ordinary timer could fail a successful probe. On a busy machine, loading modules at startup can take longer than
- * the timeout. Node.js then runs the expired timer before it reads the response that has already arrived.
+ * Starts a timeout that excludes the time during which this process is blocked or gets no CPU. On a busy machine,
+ * loading modules at startup can take longer than the timeout of a probe.
  */
 export function startProbeTimer(clock: Clock, limitMs: number, onTimeout: () => void): Timer {
-  let timer: Timer;
-  const countDown = (remainingMs: number): void => {
-    const stepMs = Math.min(remainingMs, timeoutStepMs);
-    timer = clock.after(stepMs, () => (stepMs < remainingMs ? countDown(remainingMs - stepMs) : onTimeout()));
-  };
-  countDown(limitMs);
-  return { cancel: () => timer.cancel() };
+  return startTimeout(clock, limitMs, onTimeout, timeoutStepMs);
 }
 
 /** Runs `work` until a {@link startProbeTimer} expires, and then rejects with a {@link ProbeTimeoutError}. */
