@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { decodeText } from '../base/codec/index.ts';
-import { messageOf, trimTrailing } from '../base/lib/index.ts';
+import { goErrnoText, messageOf, trimTrailing } from '../base/lib/index.ts';
 import { listCaFiles } from './ca-directory.ts';
 
 const addressDefault = '127.0.0.1:8500';
@@ -198,28 +198,8 @@ function readTextOrThrow(description: string, path: string): string {
 
 /** Formats a file error like Go: `open F: no such file or directory`. */
 export function goFileError(operation: string, path: string, error: unknown): string {
-  const code = (error as NodeJS.ErrnoException).code ?? '';
-  return `${operation} ${path}: ${errnoTexts[code] ?? messageOf(error)}`;
+  return `${operation} ${path}: ${goErrnoText(error)}`;
 }
-
-/** The system error messages for the errno codes that a CLI user can encounter. */
-export const errnoTexts: Readonly<Record<string, string>> = {
-  EACCES: 'permission denied',
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'connection reset by peer',
-  EDQUOT: 'disk quota exceeded',
-  EFBIG: 'file too large',
-  EHOSTUNREACH: 'no route to host',
-  EISDIR: 'is a directory',
-  EMFILE: 'too many open files',
-  ENETUNREACH: 'network is unreachable',
-  ENOENT: 'no such file or directory',
-  ENOSPC: 'no space left on device',
-  ENOTDIR: 'not a directory',
-  EPERM: 'operation not permitted',
-  EPIPE: 'broken pipe',
-  EROFS: 'read-only file system',
-};
 
 const booleans: Readonly<Record<string, boolean>> = {
   1: true,

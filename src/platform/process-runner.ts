@@ -5,20 +5,8 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import type { Clock, ProcessResult, ProcessRunner, Timer } from '../base/interfaces/index.ts';
-import { startTimeout, TailBuffer } from '../base/lib/index.ts';
+import { goErrnoText, startTimeout, TailBuffer } from '../base/lib/index.ts';
 import { type ChildPipe, PipePool, releaseInput } from './pipe-pool.ts';
-
-/** Go's texts for why a program cannot start, by system error. */
-const startTexts: Readonly<Record<string, string>> = {
-  ENOENT: 'no such file or directory',
-  EACCES: 'permission denied',
-  ENOEXEC: 'exec format error',
-  ENOTDIR: 'not a directory',
-  E2BIG: 'argument list too long',
-  EMFILE: 'too many open files',
-  ENOMEM: 'cannot allocate memory',
-  EAGAIN: 'resource temporarily unavailable',
-};
 
 /** How long to wait for the output to close after the kill, in ms. A process outside the group may hold it open. */
 const outputWaitMs = 1000;
@@ -164,6 +152,6 @@ function notStarted(program: string, error: NodeJS.ErrnoException): ProcessResul
   const isMissingFromPath = !program.includes('/') && (error.code === 'ENOENT' || error.code === 'EACCES');
   const startError = isMissingFromPath
     ? `exec: ${JSON.stringify(program)}: executable file not found in $PATH`
-    : `fork/exec ${program}: ${startTexts[error.code ?? ''] ?? error.message}`;
+    : `fork/exec ${program}: ${goErrnoText(error)}`;
   return { exitCode: null, signal: null, output: new Uint8Array(), outputBytesTotal: 0, timedOut: false, startError };
 }

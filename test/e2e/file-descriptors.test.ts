@@ -57,7 +57,7 @@ test.skipIf(process.platform !== 'linux')('the agent survives without free file 
     // Open another query on each poll, to use up any descriptor that the agent has released in the meantime.
     queries.push(openQuery());
     for (const { CheckID, Status, Output } of await readChecks())
-      if (Output.includes('EMFILE')) blockedChecks.set(CheckID, Status);
+      if (Output.includes('too many open files')) blockedChecks.set(CheckID, Status);
     return log.includes('Failed to collect runtime metrics') && blockedChecks.size === targets.length;
   });
   expect(new Set(blockedChecks.values())).toEqual(new Set(['passing']));

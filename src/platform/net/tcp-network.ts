@@ -7,8 +7,7 @@ import type {
   StreamListener,
   StreamNetwork,
 } from '../../base/interfaces/index.ts';
-import { hostPort, unmappedAddress } from '../../base/lib/index.ts';
-import { socketProblem } from './socket-errors.ts';
+import { goConnectionError, goSocketError, hostPort, unmappedAddress } from '../../base/lib/index.ts';
 
 /** The listen backlog. */
 const backlog = 1_024;
@@ -27,7 +26,7 @@ export class TcpNetwork implements StreamNetwork {
   ): Promise<Stream> {
     const { timeoutMs, from, signal } = options;
     return new Promise((resolve, reject) => {
-      const dial = `dial tcp ${hostPort(to.address, to.port)}`;
+      const target = hostPort(to.address, to.port);
       if (signal?.aborted === true) {
         reject(signal.reason as Error);
         return;
@@ -47,12 +46,12 @@ export class TcpNetwork implements StreamNetwork {
       };
       const onAbort = (): void => fail(signal!.reason as Error);
       const onError = (error: NodeJS.ErrnoException): void =>
-        fail(new Error(`${dial}: ${socketProblem(error)}`, { cause: error }));
+        fail(new Error(goConnectionError(error, target), { cause: error }));
       const onConnect = (): void => {
         settle();
         resolve(new TcpStream(socket));
       };
-      const timer = setTimeout(() => fail(new Error(`${dial}: i/o timeout`)), timeoutMs);
+      const timer = setTimeout(() => fail(new Error(`dial tcp ${target}: i/o timeout`)), timeoutMs);
       const settle = (): void => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', onAbort);
@@ -71,7 +70,7 @@ export class TcpNetwork implements StreamNetwork {
     );
     return new Promise((resolve, reject) => {
       server.once('error', (error) =>
-        reject(new Error(`listen tcp ${hostPort(at.address, at.port)}: ${socketProblem(error)}`, { cause: error })),
+        reject(new Error(`listen tcp ${hostPort(at.address, at.port)}: ${goSocketError(error)}`, { cause: error })),
       );
       server.listen({ host: at.address, port: at.port, backlog, exclusive: true }, () => {
         server.removeAllListeners('error');

@@ -5,8 +5,7 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv4, isIPv6 } from 'node:net';
 import type { DatagramNetwork, DatagramSocket, SocketAddress } from '../../base/interfaces/index.ts';
-import { hostPort, portMax, unmappedAddress } from '../../base/lib/index.ts';
-import { socketProblem } from './socket-errors.ts';
+import { goSocketError, hostPort, portMax, unmappedAddress } from '../../base/lib/index.ts';
 
 /** The requested receive buffer, in bytes. The kernel caps it at `net.core.rmem_max`. */
 const receiveBufferBytes = 2 * 1024 * 1024;
@@ -25,7 +24,7 @@ export class UdpNetwork implements DatagramNetwork {
     return new Promise((resolve, reject) => {
       socket.once('error', (error) => {
         socket.close();
-        reject(new Error(`listen udp ${hostPort(at.address, at.port)}: ${socketProblem(error)}`, { cause: error }));
+        reject(new Error(`listen udp ${hostPort(at.address, at.port)}: ${goSocketError(error)}`, { cause: error }));
       });
       socket.bind({ address: at.address, port: at.port, exclusive: true }, () => {
         socket.removeAllListeners('error');

@@ -296,7 +296,7 @@ describe('an HTTP check', () => {
     expect(await output({ tls: { ca: cert }, serverName: 'named.example' })).toBe(
       `HTTP GET ${url}: 200 OK Output: safe`,
     );
-    expect(await output({ tls: { ca: cert } })).toContain('altnames');
+    expect(await output({ tls: { ca: cert } })).toContain("x509: IP: 127.0.0.1 is not in the cert's list");
     // SSL_CERT_FILE adds the CA to the system's trusted roots, as is common for a corporate CA.
     const roots = (): readonly string[] | undefined => systemRoots({ SSL_CERT_FILE: path });
     expect(await output({ tls: { roots }, serverName: 'named.example' })).toBe(`HTTP GET ${url}: 200 OK Output: safe`);
@@ -313,7 +313,7 @@ describe('an HTTP check', () => {
     const output = async (serverName: string): Promise<string> =>
       (await once(http(`https://127.0.0.1:${port}/`, { tls: { ca: cert }, serverName }))).output;
     expect(await output('192.0.2.7')).toMatch(/200 OK Output: false$/);
-    expect(await output('192.0.2.8')).toContain('altnames');
+    expect(await output('192.0.2.8')).toContain("x509: IP: 192.0.2.8 is not in the cert's list");
   });
 
   test('an HTTP check connects to a TLS 1.1 server if verification is disabled', async () => {
@@ -418,7 +418,7 @@ describe('a UDP check', () => {
     cleanups.pop()!();
     expect(await once(udp(`127.0.0.1:${port}`))).toEqual({
       status: 'critical',
-      output: `dial udp 127.0.0.1:${port}: connect: connection refused`,
+      output: `read udp 127.0.0.1:${port}: read: connection refused`,
     });
     expect((await once(udp('no-port'))).output).toBe('dial udp: address no-port: missing port in address');
   });
@@ -641,7 +641,7 @@ describe('a gRPC check', () => {
 });
 
 test('when connecting fails for several addresses of a host, the error names the first address', () => {
-  const one = Object.assign(new Error('x'), { code: 'ECONNREFUSED', address: '::1', port: 80 });
+  const one = Object.assign(new Error('x'), { code: 'ECONNREFUSED', syscall: 'connect', address: '::1', port: 80 });
   const error = Object.assign(new AggregateError([one]), { code: 'ECONNREFUSED' });
   expect(dialErrorText(error, 'localhost:80')).toBe('dial tcp [::1]:80: connect: connection refused');
 });
@@ -799,7 +799,7 @@ test('the length of a gRPC service name with 128 characters takes two bytes', ()
 test.each([
   [{ code: 'ENOTFOUND', hostname: 'web' }, 'dial tcp: lookup web: no such host'],
   [{ code: 'EAI_AGAIN', hostname: 'web' }, 'dial tcp: lookup web: Temporary failure in name resolution'],
-  [{ code: 'ECONNRESET', message: 'read ECONNRESET' }, 'read: connection reset by peer'],
+  [{ code: 'ECONNRESET', syscall: 'read' }, 'read: connection reset by peer'],
   [{ code: 'EMFILE', address: '::1', message: 'too many files' }, 'too many files'],
 ])('the connection error %j reads "%s"', (error, text) => {
   expect(dialErrorText(error, 'web:80')).toBe(text);

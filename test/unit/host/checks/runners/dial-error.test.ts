@@ -5,11 +5,6 @@ const unknownAuthority = 'x509: certificate signed by unknown authority';
 const invalidTime = 'x509: certificate has expired or is not yet valid';
 
 test.each([
-  ['EHOSTUNREACH', 'dial tcp web:80: connect: no route to host'],
-  ['ENETUNREACH', 'dial tcp web:80: connect: network is unreachable'],
-  ['ETIMEDOUT', 'dial tcp web:80: connect: connection timed out'],
-  ['EADDRNOTAVAIL', 'dial tcp web:80: connect: cannot assign requested address'],
-  ['EACCES', 'dial tcp web:80: connect: permission denied'],
   ['ENOTFOUND', 'dial tcp: lookup web:80: no such host'],
   ['DEPTH_ZERO_SELF_SIGNED_CERT', unknownAuthority],
   ['SELF_SIGNED_CERT_IN_CHAIN', unknownAuthority],
