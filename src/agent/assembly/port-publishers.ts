@@ -1,0 +1,30 @@
+/** Tells the checks from files and the API which container has published their target. */
+import { isLoopback } from '../../base/lib/index.ts';
+import { detectNetworkMode, isBehindNat } from '../../host/address/index.ts';
+import type { BridgeNetwork, FindPublisher } from '../../host/checks/index.ts';
+import type { Registrator } from '../../host/registrator/index.ts';
+import type { Addresses } from '../startup/addresses.ts';
+
+/** Another host can use the same port number, so only the addresses that certainly lead to an engine's host count. */
+export function publisherLookup(
+  addresses: Addresses,
+  bridge: BridgeNetwork | undefined,
+  registrators: () => readonly Registrator[],
+): FindPublisher {
+  const sharesLoopback = !isBehindNat(detectNetworkMode(addresses.facts).mode);
+  const isThisHost = (host: string): boolean => {
+    if (host === 'localhost' || isLoopback(host)) return sharesLoopback;
+    const { ipv4, ipv6 } = addresses.hostAddress.current;
+    return (bridge?.hostAddresses() ?? [ipv4, ipv6, addresses.nodeAddress]).includes(host);
+  };
+  return ({ host: written, port }) => {
+    const host = written || 'localhost';
+    for (const registrator of registrators()) {
+      const remoteAddress = registrator.engineIdentity()?.remoteAddress;
+      if (remoteAddress === undefined ? !isThisHost(host) : remoteAddress !== host) continue;
+      const inspect = registrator.findPublisher(host, port);
+      if (inspect !== undefined) return { container: inspect.Id, startedAt: inspect.State?.StartedAt ?? '' };
+    }
+    return undefined;
+  };
+}
