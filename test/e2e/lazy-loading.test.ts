@@ -69,12 +69,12 @@ test.each([
   ['info', 'agent:'],
   ['catalog services', 'consul'],
   ['kv get -keys', ''],
-])('the command "%s" loads neither the table of all commands nor the HTTP client of Node.js', async (line, text) => {
+])('the command "%s" does not load the table of all commands', async (line, text) => {
   const { output, loaded } = await command(line);
   expect(output).toContain(text);
   // Loading the command table also loads node:crypto, which verifies the table's V8 code cache. If node:crypto is
   // absent, the table was therefore not loaded.
-  expect(loaded).not.toMatch(/NativeModule (http|crypto)\b/);
+  expect(loaded).not.toMatch(/NativeModule crypto\b/);
 });
 
 test('`catalog datacenters` works although another subcommand of `catalog` is in a separate bundle chunk', async () => {

@@ -218,7 +218,7 @@ describe('EC2 discovery', () => {
 
   test.each([
     ['<a/>', /returned <a> instead of <DescribeInstancesResponse>/],
-    ['<html><p>Welcome to the <b>hotel</p>', /invalid or unsupported XML/],
+    ['<html><p>Welcome to the <b>hotel</p>', /invalid XML at line 1/],
   ])('an invalid response is rejected: %s', async (body, reason) => {
     const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: body } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
