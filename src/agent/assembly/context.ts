@@ -15,6 +15,7 @@ import type {
 } from '../../base/interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint-resolution.ts';
+import { readOwnSocketTables } from '../../platform/net/process-socket-tables.ts';
 import { createProbeDeps, requestOverHttp } from '../../platform/probe-dependencies.ts';
 import { openDataDirectory } from '../../platform/fs/directory-file-store.ts';
 import { readHostId } from '../../platform/host-id.ts';
@@ -151,7 +152,8 @@ function createEngines(
   metrics: Metrics,
   isInContainer: boolean,
 ): readonly DockerEngine[] {
-  if (isEcsTaskSidecar(settings.config)) return [new EcsTaskEngine({ clock, http: requestOverHttp, variables: env })];
+  if (isEcsTaskSidecar(settings.config))
+    return [new EcsTaskEngine({ clock, http: requestOverHttp, variables: env, readOwnSocketTables })];
   const { enabled, dockerHosts } = settings.config.registrator;
   // At least one engine client is created, because Docker checks need it even if the registrator is disabled.
   const urls = dockerHosts.length > 0 && enabled !== false ? dockerHosts : [dockerHosts[0]];

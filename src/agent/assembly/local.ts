@@ -1,7 +1,7 @@
 /** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
 import { type CheckTls, createChecks } from '../../host/checks/index.ts';
 import type { ClusterPorts } from '../../host/cluster-ports/index.ts';
-import { detectNetworkMode, EcsIntrospection, isBehindNat } from '../../host/environment/index.ts';
+import { EcsIntrospection } from '../../host/environment/index.ts';
 import type { ClusterPortTable } from '../../base/interfaces/index.ts';
 import { storeScript } from '../../platform/fs/remote-exec-script.ts';
 import { targetRootsOf } from '../../platform/net/system-roots.ts';
@@ -40,6 +40,7 @@ import { assembleClusterPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
 import { assembleDeployedContainers } from './deployed-containers.ts';
 import { assembleHostReporter } from './host-report.ts';
+import { publisherLookup } from './port-publishers.ts';
 import { assembleRestoredContainers } from './restored-containers.ts';
 
 export interface LocalComponents {
@@ -124,7 +125,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       },
       tls: checkTls(context),
       bridge: bridgeNetworkOf(context.addresses),
-      mayBeOnBridge: isBehindNat(detectNetworkMode(context.addresses.facts).mode),
+      findPublisher: publisherLookup(context.addresses, () => registrators),
     },
     onStatus: (...result) => registry.onCheckResult(...result),
   });

@@ -1,16 +1,14 @@
 /** Tells the checks from files and the API which container has published their target. */
 import { isLoopback } from '../../base/lib/index.ts';
-import { detectNetworkMode, isBehindNat } from '../../host/address/index.ts';
-import type { BridgeNetwork, FindPublisher } from '../../host/checks/index.ts';
+import { detectNetworkMode, isBehindNat } from '../../host/environment/index.ts';
+import type { FindPublisher } from '../../host/checks/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
 import type { Addresses } from '../startup/addresses.ts';
+import { bridgeNetworkOf } from './bridge-network.ts';
 
 /** Another host can use the same port number, so only the addresses that certainly lead to an engine's host count. */
-export function publisherLookup(
-  addresses: Addresses,
-  bridge: BridgeNetwork | undefined,
-  registrators: () => readonly Registrator[],
-): FindPublisher {
+export function publisherLookup(addresses: Addresses, registrators: () => readonly Registrator[]): FindPublisher {
+  const bridge = bridgeNetworkOf(addresses);
   const sharesLoopback = !isBehindNat(detectNetworkMode(addresses.facts).mode);
   const isThisHost = (host: string): boolean => {
     if (host === 'localhost' || isLoopback(host)) return sharesLoopback;

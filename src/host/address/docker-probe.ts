@@ -53,7 +53,8 @@ export async function probeDocker(
         version: version.Version ?? info.ServerVersion ?? '',
         apiVersion: version.ApiVersion ?? '',
         rootless: isRootlessEngine(info),
-        desktop: info.OperatingSystem === 'Docker Desktop',
+        // Docker can append " (containerized)".
+        desktop: info.OperatingSystem?.startsWith('Docker Desktop') === true,
         swarmAddress: info.Swarm?.NodeAddr ?? '',
         container:
           inspected === undefined ? null : describeContainer(inspected, await driversOf(docker, inspected, signal)),

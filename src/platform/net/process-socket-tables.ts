@@ -23,6 +23,11 @@ export function readProcessSocketTables(
   return Promise.all(query.names.map(read)).catch(() => undefined);
 }
 
+export const readOwnSocketTables = (
+  query: SocketTableQuery,
+  signal: AbortSignal,
+): Promise<readonly string[] | undefined> => readProcessSocketTables('/proc/self', query, signal);
+
 async function readTable(path: string, { bytesMax, until }: SocketTableQuery, signal: AbortSignal): Promise<string> {
   signal.throwIfAborted();
   let table = '';

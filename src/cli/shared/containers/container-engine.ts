@@ -4,6 +4,7 @@ import { EcsTaskEngine, ecsTaskSelection } from '../../../host/environment/index
 import type { Clock, DockerEngine, Logger, Metrics, Random } from '../../../base/interfaces/index.ts';
 import { DockerodeEngine } from '../../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../../platform/docker/endpoint-resolution.ts';
+import { readOwnSocketTables } from '../../../platform/net/process-socket-tables.ts';
 import { createProbeDeps } from '../../../platform/probe-dependencies.ts';
 import { orCliError } from '../../command.ts';
 
@@ -22,7 +23,7 @@ export async function createContainerEngine(
   const isInContainer = await runsInContainer(probes);
   return orCliError(() =>
     isTask
-      ? new EcsTaskEngine(probes)
+      ? new EcsTaskEngine({ ...probes, readOwnSocketTables })
       : new DockerodeEngine({ ...deps, isInContainer, endpoint: engineEndpoint(env, dockerHost) }),
   );
 }

@@ -8,19 +8,17 @@ import type { CheckResult, CheckRunner } from '../runner.ts';
 import { type TcpOptions, tcpResult, tcpRunner } from '../runners/tcp.ts';
 import { type UdpOptions, udpRunner } from '../runners/udp.ts';
 import { CloseHistory } from './close-history.ts';
-import type { ContainerSockets, SocketTable } from './container-sockets.ts';
-import { canAccept, type CheckTarget, type PublishedPort } from './published-port.ts';
+import type { ContainerSockets, Route, SocketTable } from './container-sockets.ts';
+import { canAccept, type CheckTarget } from './published-port.ts';
 
 /** How long a run waits for one answer of Docker, in ms. A later answer serves the next run. */
 const dockerWaitMs = 3_000;
 /** A run waits for Docker at most twice. The rest is the time that the network probe gets to report its timeout, in ms. */
-const graceMs = 2 * dockerWaitMs + 1_000;
+export const graceMs = 2 * dockerWaitMs + 1_000;
 
 export interface ProxiedCheck {
   readonly container: string;
   readonly target: CheckTarget;
-  /** See `ContainerSockets.findProxiedPort`. */
-  readonly bypassesNat: boolean;
   /** Whether the check starts with a status that keeps its service in DNS. */
   readonly startsHealthy: boolean;
   readonly sockets: ContainerSockets;
@@ -37,17 +35,16 @@ export function tcpBehindProxy(check: ProxiedCheck, options: TcpOptions): CheckR
   /** What a close means, according to the last table that has arrived. */
   let resultOfClose: CheckResult = unconfirmed;
 
-  const judge = async (port: PublishedPort, table: SocketTable): Promise<CheckResult> => {
+  const judge = async (port: number, table: SocketTable): Promise<CheckResult> => {
     const listeners = await table.listeners;
     // A server that used to keep its connections open shows its recovery by doing so again, and needs no table for that.
     if (listeners === undefined)
       return history.hasStayedOpen && resultOfClose.status === 'critical' ? resultOfClose : unconfirmed;
     if (canAccept(port, listeners)) return success;
-    return (await table.mayBeRedirected(port.networkOwner)) ? unconfirmed : noListenerResult(options, port);
+    return (await table.mayBeRedirected()) ? unconfirmed : noListenerResult(options, port);
   };
 
-  const consultTable = async (port: PublishedPort, signal: AbortSignal): Promise<void> => {
-    if (port.mayForward) return;
+  const consultTable = async (port: number, signal: AbortSignal): Promise<void> => {
     const table = sockets.tableOf(container, history.oldestUsableTableMs(clock.monotonicMs()));
     const judging = judge(port, table).then((result) => {
       history.recordTable(result.status === 'critical', table.requestedMs);
@@ -83,34 +80,34 @@ export function udpBehindProxy(check: ProxiedCheck, options: UdpOptions): CheckR
   return choosingRunner(check, udpRunner(options), (_port, signal) => resultOf(proxied, signal));
 }
 
-/** Uses `direct` unless Docker has confirmed that the target is a published port behind a proxy. */
+/** Uses `direct` unless Docker has confirmed that the target is a published port. */
 function choosingRunner(
-  { container, target, bypassesNat, sockets, clock }: ProxiedCheck,
+  { container, target, sockets, clock }: ProxiedCheck,
   direct: CheckRunner,
-  runBehindProxy: (port: PublishedPort, signal: AbortSignal, releaseSlot?: () => void) => Promise<CheckResult>,
+  runBehindProxy: (port: number, signal: AbortSignal, releaseSlot?: () => void) => Promise<CheckResult>,
 ): CheckRunner {
-  let route: 'unknown' | 'requested' | 'direct' | PublishedPort = 'unknown';
+  let route: Route | 'unknown' | 'requested' = 'unknown';
   let hasWaited = false;
   const requestRoute = async (): Promise<void> => {
     route = 'requested';
-    route = await sockets.findProxiedPort(container, target, bypassesNat).then(
-      (port) => port ?? 'direct',
-      () => 'unknown',
-    );
+    route = await sockets.findRoute(container, target).catch(() => 'unknown' as const);
   };
   return {
     graceMs,
-    get endsByTimeout(): boolean {
-      return route === 'direct';
-    },
+    endsByTimeout: true,
     async run(report, signal, releaseSlot) {
-      if (route === 'unknown') {
+      if (route === 'unknown' || route === 'stopped') {
+        // A daemon that hangs delays only one run.
+        const waits = route === 'stopped' || !hasWaited;
         const requesting = requestRoute();
-        // A daemon that hangs delays only the first run.
-        if (!hasWaited) await waitAtMost(clock, dockerWaitMs, requesting, signal);
+        if (waits) await waitAtMost(clock, dockerWaitMs, requesting, signal);
         hasWaited = true;
       }
-      report(await (typeof route === 'string' ? resultOf(direct, signal) : runBehindProxy(route, signal, releaseSlot)));
+      report(
+        await (typeof route === 'string'
+          ? resultOf(direct, signal)
+          : runBehindProxy(route.containerPort, signal, releaseSlot)),
+      );
     },
   };
 }
@@ -120,7 +117,7 @@ function resultOf(runner: CheckRunner, signal: AbortSignal, releaseSlot?: () => 
   return new Promise((resolve, reject) => void runner.run(resolve, signal, releaseSlot).catch(reject));
 }
 
-function noListenerResult(options: TcpOptions, { containerPort }: PublishedPort): CheckResult {
+function noListenerResult(options: TcpOptions, containerPort: number): CheckResult {
   const reason = `Docker's proxy closed the connection, because nothing in the container accepts connections from outside on port ${containerPort}`;
   return tcpResult(options, reason);
 }

@@ -14,6 +14,7 @@ import {
   type EngineInfo,
   type EngineVersion,
   sleep,
+  type SocketTableQuery,
 } from '../../../base/interfaces/index.ts';
 import type { TaskSnapshot } from './docker-api-conversion.ts';
 import { eventsBetween } from './task-events.ts';
@@ -32,10 +33,19 @@ const failedPollsMax = 3;
  */
 const neverAborted = new AbortController().signal;
 
+interface EcsTaskEngineDeps extends TaskMetadataDeps {
+  /** Reads the tables of this process's network namespace. */
+  readonly readOwnSocketTables?: (
+    query: SocketTableQuery,
+    signal: AbortSignal,
+  ) => Promise<readonly string[] | undefined>;
+}
+
 export class EcsTaskEngine implements DockerEngine {
   readonly endpoint = ecsTaskEndpoint;
   readonly #metadata: TaskMetadata;
   readonly #clock: Clock;
+  readonly #readOwnSocketTables: EcsTaskEngineDeps['readOwnSocketTables'];
   /** The last valid response while {@link events} is polling. */
   #polled: TaskSnapshot | undefined;
   /**
@@ -45,9 +55,10 @@ export class EcsTaskEngine implements DockerEngine {
   #requested: { readonly snapshot: Promise<TaskSnapshot>; readonly atMs: number } | undefined;
 
   /** @throws EngineError if the process does not run in an ECS task. */
-  constructor(deps: TaskMetadataDeps) {
+  constructor(deps: EcsTaskEngineDeps) {
     this.#metadata = new TaskMetadata(deps);
     this.#clock = deps.clock;
+    this.#readOwnSocketTables = deps.readOwnSocketTables;
   }
 
   async ecsTask(): Promise<EcsTaskIdentity> {
@@ -86,6 +97,15 @@ export class EcsTaskEngine implements DockerEngine {
     const found = containers.get(ref) ?? [...containers.values()].find(({ Name }) => Name === `/${ref}`);
     if (found === undefined) throw new EngineError(`No such container: ${ref}`, 404);
     return found;
+  }
+
+  /** All containers of the task share this process's network namespace. */
+  async readSocketTables(
+    _container: ContainerInspect,
+    query: SocketTableQuery,
+    signal: AbortSignal,
+  ): Promise<readonly string[] | undefined> {
+    return await this.#readOwnSocketTables?.(query, signal);
   }
 
   inspectImage(): Promise<never> {

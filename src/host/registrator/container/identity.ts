@@ -8,7 +8,7 @@ import type {
   TaskAddress,
 } from '../../../base/interfaces/index.ts';
 import type { RegistratorOptions } from '../options/options.ts';
-import { containerName } from './container-facts.ts';
+import { findJoinedContainers } from './joined-containers.ts';
 
 export interface EngineIdentity {
   /** The engine's ID, which is stored in the metadata of its services to mark them as its own. */
@@ -65,16 +65,13 @@ export async function findOwnContainer(
   let found: ContainerInspect | undefined;
   for (const id of ownContainerIds) found ??= await reader.inspect(id);
   if (found === undefined) return undefined;
-  const modes = [`container:${found.Id}`, `container:${containerName(found)}`];
   const score = ({ Config }: ContainerInspect): number =>
     (Config?.Env ?? []).reduce((sum, entry) => {
       const at = entry.indexOf('=');
       return sum + (ownEnvironment[entry.slice(0, at)] === entry.slice(at + 1) ? 1 : -1);
     }, 0);
-  for (const { Id, HostConfig } of await reader.list({ all: false })) {
-    const other = modes.includes(HostConfig?.NetworkMode ?? '') ? await reader.inspect(Id) : undefined;
-    if (other !== undefined && score(other) > score(found)) found = other;
-  }
+  const joined = await findJoinedContainers(found, await reader.list({ all: false }), (id) => reader.inspect(id));
+  for (const other of joined) if (score(other) > score(found)) found = other;
   return found.Id;
 }
 

@@ -8,6 +8,7 @@ import {
   unreadable,
   type UnreadTables,
 } from './socket-tables.ts';
+import { isSandboxed } from './table-obstacles.ts';
 
 export type ListenerReading = { readonly kind: 'read'; readonly listeners: readonly Listener[] } | UnreadTables;
 
@@ -21,6 +22,7 @@ const request: TableRequest = {
   // The longest lines, those of IPv6, have about 180 bytes.
   bytesMax: linesMax * 256,
   until: otherSocket,
+  timeoutMs: 3_000,
   argv: ['grep', '-h', '-m', String(linesMax), '.'],
 };
 
@@ -31,6 +33,7 @@ export async function readListeners(
   signal: AbortSignal,
   options?: TableOptions,
 ): Promise<ListenerReading> {
+  if (isSandboxed(inspect)) return { kind: 'unknown', reason: 'sandboxed' };
   const reading = await readSocketTables(engine, inspect, request, signal, options);
   if (reading.kind !== 'read') return reading;
   if (reading.tables.some(mayLackListeners)) return unreadable;

@@ -6,46 +6,19 @@ import {
   isUnknownContainer,
 } from '../../../base/interfaces/index.ts';
 import { BoundedMap } from '../../../base/lib/index.ts';
-import { containerName, networkModeOf, networkOwnerOf } from '../container/container-facts.ts';
+import { networkOwnerOf } from '../container/container-facts.ts';
+import { findJoinedContainers } from '../container/joined-containers.ts';
 
 /** The number of containers whose network mode is kept. */
 const modesMax = 8_192;
 
-interface ContainerReader {
-  list(): Promise<readonly ContainerSummary[]>;
-  /** Resolves to undefined if the container has been removed. */
-  inspect(id: string): Promise<ContainerInspect | undefined>;
-}
-
-/** The network modes by container ID, which never change. Podman 5 omits them from its list. */
-type KnownModes = BoundedMap<string>;
-
 interface EngineState {
-  readonly modes: KnownModes;
+  readonly modes: BoundedMap<string>;
   /** The request in progress, which concurrent callers share, and the signal of the one that has started it. */
   listing?: { readonly containers: Promise<readonly ContainerSummary[]>; readonly signal: AbortSignal } | undefined;
 }
 
 const engineStates = new WeakMap<DockerEngine, EngineState>();
-
-/** Returns the listed containers that have joined the owner's network namespace. */
-export async function findJoinedContainers(
-  reader: ContainerReader,
-  owner: ContainerInspect,
-  modes?: KnownModes,
-): Promise<readonly ContainerInspect[]> {
-  const joinedModes = [`container:${owner.Id}`, `container:${containerName(owner)}`];
-  const joined: ContainerInspect[] = [];
-  for (const { Id, HostConfig } of await reader.list()) {
-    const mode = HostConfig?.NetworkMode || modes?.get(Id);
-    if (Id === owner.Id || (mode !== undefined && !joinedModes.includes(mode))) continue;
-    const inspect = await reader.inspect(Id);
-    if (inspect === undefined) continue;
-    modes?.set(Id, networkModeOf(inspect));
-    if (joinedModes.includes(networkModeOf(inspect))) joined.push(inspect);
-  }
-  return joined;
-}
 
 /**
  * Returns all containers of a container's network namespace, including itself and those that have exited.
@@ -58,9 +31,9 @@ export async function findNetworkMembers(
 ): Promise<readonly ContainerInspect[]> {
   const state = engineStates.get(engine) ?? { modes: new BoundedMap<string>({ entriesMax: modesMax }) };
   engineStates.set(engine, state);
-  const list = (): Promise<readonly ContainerSummary[]> => listShared(engine, state, signal);
+  const listed = await listShared(engine, state, signal);
   if (engine.ecsTask !== undefined)
-    return await Promise.all((await list()).map(({ Id }) => engine.inspectContainer(Id, signal)));
+    return await Promise.all(listed.map(({ Id }) => engine.inspectContainer(Id, signal)));
 
   const inspectIfPresent = (id: string): Promise<ContainerInspect | undefined> =>
     engine.inspectContainer(id, signal).catch((error: unknown) => {
@@ -69,7 +42,7 @@ export async function findNetworkMembers(
     });
   const ownerRef = networkOwnerOf(inspect);
   const owner = ownerRef === undefined ? inspect : await engine.inspectContainer(ownerRef, signal);
-  const joined = await findJoinedContainers({ list, inspect: inspectIfPresent }, owner, state.modes);
+  const joined = await findJoinedContainers(owner, listed, inspectIfPresent, state.modes);
   return [inspect, ...[owner, ...joined].filter(({ Id }) => Id !== inspect.Id)];
 }
 

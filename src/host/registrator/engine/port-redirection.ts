@@ -14,14 +14,14 @@ export async function mayRedirectPorts(
   inspect: ContainerInspect,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (mayHaveRules(inspect)) return true;
+  if (mayHaveFirewallRules(inspect)) return true;
   return await findNetworkMembers(engine, inspect, signal).then(
-    (members) => members.some(mayHaveRules),
+    (members) => members.some(mayHaveFirewallRules),
     () => true,
   );
 }
 
-export function mayHaveRules({ Name: name, Config: config, HostConfig: host }: ContainerInspect): boolean {
+export function mayHaveFirewallRules({ Name: name, Config: config, HostConfig: host }: ContainerInspect): boolean {
   return (
     host?.Privileged === true ||
     (host?.CapAdd ?? []).some((capability) => /^(?:CAP_)?(?:NET_ADMIN|ALL)$/i.test(capability)) ||

@@ -12,8 +12,6 @@ import {
 import { isRunning } from '../container/container-facts.ts';
 import { isNearLimit, isSandboxed } from './table-obstacles.ts';
 
-/** The timeout of the command in the container, in ms. */
-const execTimeoutMs = 3_000;
 /** The engine's status for a container that is paused or not running. */
 const conflictStatus = 409;
 /** A command that a signal has ended exits with a higher code. */
@@ -29,6 +27,8 @@ type TableReading = { readonly kind: 'read'; readonly tables: readonly string[] 
 export interface TableRequest extends SocketTableQuery {
   /** The program that prints the tables in the container, without their paths. */
   readonly argv: readonly string[];
+  /** The timeout of that program, in ms. */
+  readonly timeoutMs: number;
 }
 
 export interface TableOptions {
@@ -48,10 +48,10 @@ export async function readSocketTables(
   signal: AbortSignal,
   { runLimited = (task) => task(), skipsShellProbe = false }: TableOptions = {},
 ): Promise<TableReading> {
-  if (isSandboxed(inspect)) return { kind: 'unknown', reason: 'sandboxed' };
   if (!isRunning(inspect)) return { kind: 'timeout' };
   try {
-    const tables = await engine.readSocketTables?.(inspect, request, signal);
+    // The host's kernel does not have the sockets of a sandbox.
+    const tables = isSandboxed(inspect) ? undefined : await engine.readSocketTables?.(inspect, request, signal);
     if (tables !== undefined) return { kind: 'read', tables };
     signal.throwIfAborted();
     if (await isNearLimit(engine, inspect, signal)) return { kind: 'unknown', reason: 'near_limit' };
@@ -75,7 +75,7 @@ async function printTables(
 ): Promise<TableReading> {
   signal.throwIfAborted();
   const outputBytesMax = request.bytesMax * request.names.length;
-  const command = { argv: commandOf(request), timeoutMs: execTimeoutMs, outputBytesMax, skipsShellProbe };
+  const command = { argv: commandOf(request), timeoutMs: request.timeoutMs, outputBytesMax, skipsShellProbe };
   const { output, outputBytesTotal, exitCode, timedOut } = await engine.exec(container, command, signal);
   if (timedOut) return { kind: 'timeout' };
   // Other exit codes are ignored, because a kernel without IPv6 lacks some tables.

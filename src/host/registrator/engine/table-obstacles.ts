@@ -10,19 +10,6 @@ const sandboxRuntimes = /runsc|gvisor|kata|krun/i;
 /** The parent cgroups that the engines choose by themselves. Rootless Podman reports its default. */
 const defaultParents = /^\/?(?:docker|libpod_parent|(?:system|machine|user)\.slice)?$/;
 
-/**
- * Returns undefined unless the command could harm the container or give a misleading result.
- * @throws EngineError
- */
-export async function findTableObstacle(
-  engine: DockerEngine,
-  inspect: ContainerInspect,
-  signal: AbortSignal,
-): Promise<'sandboxed' | 'near_limit' | undefined> {
-  if (isSandboxed(inspect)) return 'sandboxed';
-  return (await isNearLimit(engine, inspect, signal)) ? 'near_limit' : undefined;
-}
-
 export function isSandboxed(inspect: ContainerInspect): boolean {
   return sandboxRuntimes.test(inspect.OCIRuntime ?? inspect.HostConfig?.Runtime ?? '');
 }

@@ -91,7 +91,9 @@ export interface Registrator {
   trackedContainers(): readonly ContainerExplanation[];
   /** Reads what the running container of a service listens on. Returns undefined if this registrator has no such service. */
   readListeners(serviceId: string, signal: AbortSignal): Promise<ListeningSockets | undefined>;
-  /** Counts the open TCP connections to the services of a container (by ID or name). It runs a command in the container. */
+  /** Returns the running container that has published a TCP port at an address of the engine's host. It sends no request. */
+  findPublisher(host: string, port: number): ContainerInspect | undefined;
+  /** Counts the open TCP connections to the services of a container (by ID or name). It may run a command in the container. */
   countConnections(containerRef: string): Promise<OpenConnections>;
   /**
    * Returns the names of containers that have services, or that were skipped for a reason that the user probably did

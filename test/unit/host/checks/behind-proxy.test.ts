@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { ContainerInspect, DockerEngine, EngineInfo } from '../../../../src/base/interfaces/index.ts';
+import type { ContainerInspect, DockerEngine } from '../../../../src/base/interfaces/index.ts';
 import { caveatOf } from '../../../../src/base/lib/index.ts';
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import { createRunner } from '../../../../src/host/checks/create-runner.ts';
@@ -32,6 +32,9 @@ interface Situation {
   readonly containerAddress?: string;
   readonly definition?: CheckDefinition;
   readonly isFromLabels?: boolean;
+  readonly isRunning?: boolean;
+  /** The start time of the container that the registrator knows to have published the port. */
+  readonly publishedSince?: string | undefined;
 }
 
 async function setUp(situation: Situation) {
@@ -47,13 +50,16 @@ async function setUp(situation: Situation) {
   const readSeconds: number[] = [];
   const bindings = [{ HostIp: '127.0.0.1', HostPort: String(port) }];
   const engine = {
-    info: vi.fn(async (): Promise<Partial<EngineInfo>> => ({})),
     listContainers: async () => (situation.sidecar ? [{ Id: 'c2', HostConfig: { NetworkMode: 'container:c1' } }] : []),
     inspectContainer: vi.fn(async (Id: string) => ({
       Id,
+      State: { Running: state.isRunning ?? true },
       HostConfig: Id === 'c1' ? situation.hostConfig : situation.sidecar,
       NetworkSettings: {
-        Ports: { '81/tcp': [{ HostIp: '127.0.0.9', HostPort: String(port) }], '80/tcp': bindings, '80/udp': bindings },
+        Ports:
+          state.isRunning === false
+            ? {}
+            : { '81/tcp': [{ HostIp: '127.0.0.9', HostPort: String(port) }], '80/tcp': bindings, '80/udp': bindings },
         Networks: { bridge: { IPAddress: situation.containerAddress } },
       },
     })),
@@ -64,6 +70,8 @@ async function setUp(situation: Situation) {
   };
   const engines = [engine as unknown as DockerEngine];
   const sockets = new ContainerSockets({ clock, engines, runLimited: (_container, task) => task() });
+  const findPublisher = () =>
+    state.publishedSince === undefined ? undefined : { container: 'c1', startedAt: state.publishedSince };
   const newRunner = () =>
     createRunner(
       {
@@ -74,7 +82,7 @@ async function setUp(situation: Situation) {
         container: 'c1',
         isFromLabels: situation.isFromLabels ?? true,
       },
-      { clock, engines, sockets, tls: {}, processRunner: undefined as never },
+      { clock, engines, sockets, findPublisher, tls: {}, processRunner: undefined as never },
     )!;
   const runner = newRunner();
   const run = async (): Promise<string> => {
@@ -101,9 +109,9 @@ test.each<[string, Situation, string]>([
   ['a server resets every connection', { table: listenerOn(anyAddress), onConnection: resets }, 'passing'],
   ['a server listens on one address', { table: listenerOn('020011AC') }, 'passing'],
   ['a server listens on all IPv6 addresses', { table: listenerOn('0'.repeat(32)) }, 'passing'],
-  ['pasta forwards to loopback', { table: listenerOn(loopback), hostConfig: { NetworkMode: 'pasta' } }, 'passing'],
+  ['pasta does not reach loopback', { table: listenerOn(loopback), hostConfig: { NetworkMode: 'pasta' } }, 'critical'],
   ['the image has no grep', { table: 'executable file not found' }, 'passing with a caveat'],
-  ['the table is too long', { table: noListener.padEnd(1024 * 1024 + 1) }, 'passing with a caveat'],
+  ['the table is too long', { table: noListener.padEnd(4 * 1024 * 1024 + 1) }, 'passing with a caveat'],
   ['the container may forward the port', { hostConfig: { CapAdd: ['CAP_NET_ADMIN'] } }, 'passing with a caveat'],
   ['a sidecar may redirect the port', { sidecar: { CapAdd: ['NET_ADMIN'] } }, 'passing with a caveat'],
   ['a sidecar has no privileges', { sidecar: {} }, 'critical'],
@@ -115,7 +123,7 @@ test.each<[string, Situation, string]>([
 test.each<[string, Situation, string]>([
   ['the server sends data', { onConnection: greets }, 'passing'],
   ["the target is the container's own address", { containerAddress: '127.0.0.1' }, 'passing'],
-  ['the check is from a file or the API', { isFromLabels: false }, 'passing'],
+  ['no container has published the target of a check from a file', { isFromLabels: false }, 'passing'],
   [
     'the check fails at every close',
     { definition: { tcpFailOnClose: true }, table: listenerOn(anyAddress) },
@@ -154,8 +162,8 @@ describe('the table is read', () => {
     const { newRunner, engine } = await setUp({});
     const results = await Promise.all(Array.from({ length: 20 }, () => runOnce(newRunner())));
     expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['critical']));
-    // One inspection finds the published port, and the other reads the container's current limits.
-    expect([engine.exec.mock.calls.length, engine.inspectContainer.mock.calls.length]).toEqual([1, 2]);
+    // The inspections find the published port, the container's current limits, and its capabilities.
+    expect([engine.exec.mock.calls.length, engine.inspectContainer.mock.calls.length]).toEqual([1, 3]);
   });
 });
 
@@ -165,15 +173,33 @@ test('the check passes while Docker does not describe the container, and then as
   expect(await runTimes(3)).toEqual(['passing', 'passing', 'critical']);
 });
 
-test.each<[string, Partial<EngineInfo>, number | undefined]>([
-  ['an ordinary engine', {}, undefined],
-  ['a rootless engine', { SecurityOptions: ['name=rootless'] }, 80],
-  ['Docker Desktop', { OperatingSystem: 'Docker Desktop' }, 80],
-])('whether a connection from the host to its own address meets a proxy with %s', async (_, info, containerPort) => {
-  const { engine, sockets, port } = await setUp({});
-  engine.info.mockResolvedValue(info);
-  const found = await sockets.findProxiedPort('c1', { protocol: 'tcp', host: '127.0.0.1', port }, false);
-  expect(found?.containerPort).toBe(containerPort);
+test('a container that was stopped at the first run is examined as soon as it runs', async () => {
+  const { state, runTimes } = await setUp({ isRunning: false });
+  await runTimes(2);
+  state.isRunning = true;
+  expect(await runTimes(1)).toEqual(['critical']);
+});
+
+describe('a check from a file or the API', () => {
+  test.each<[string, Situation, string]>([
+    ['nothing listens', {}, 'critical'],
+    ['the server closes every connection', { table: listenerOn(anyAddress) }, 'passing'],
+    ['the table cannot be read', { table: '' }, 'passing with a caveat'],
+  ])('on a published port on which %s', async (_, situation, expected) => {
+    expect(await (await setUp({ isFromLabels: false, publishedSince: 'first', ...situation })).run()).toBe(expected);
+  });
+
+  test('follows the containers that publish its port', async () => {
+    const { state, runTimes } = await setUp({ isFromLabels: false });
+    const results = await runTimes(1);
+    state.publishedSince = 'first';
+    results.push(...(await runTimes(2)));
+    Object.assign(state, { publishedSince: 'second', table: listenerOn(anyAddress) });
+    results.push(...(await runTimes(1)));
+    Object.assign(state, { publishedSince: undefined, table: noListener });
+    results.push(...(await runTimes(1)));
+    expect(results).toEqual(['passing', 'passing with a caveat', 'critical', 'passing', 'passing']);
+  });
 });
 
 test.each<[string, string, Situation]>([
@@ -257,7 +283,7 @@ test('a listener in an earlier table is no evidence when the table becomes unrea
 
 test('a daemon that hangs delays only the first run, by 3 s, and gets only one request', async () => {
   const { clock, sockets, newRunner } = await setUp({});
-  const request = vi.spyOn(sockets, 'findProxiedPort').mockReturnValue(new Promise(() => undefined));
+  const request = vi.spyOn(sockets, 'findRoute').mockReturnValue(new Promise(() => undefined));
   const runner = newRunner();
   const first = runOnce(runner);
   expect(clock.nextDueMs).toBe(3000);

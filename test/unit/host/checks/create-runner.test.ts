@@ -98,23 +98,16 @@ describe('Docker is asked about a proxy', () => {
   const fromLabels = { container: 'web', isFromLabels: true };
 
   /** Returns the arguments of that request. Docker never responds, so the check does not connect. */
-  function requestOf(definition: CheckDefinition, more: Partial<RunnerDeps>, owner: Owner): unknown {
-    const findProxiedPort = vi.fn(() => new Promise<never>(() => undefined));
-    const sockets = { findProxiedPort } as Partial<ContainerSockets> as ContainerSockets;
-    void runnerOf(definition, { ...more, sockets }, owner).run(() => undefined, new AbortController().signal);
-    return findProxiedPort.mock.calls[0];
+  function requestOf(definition: CheckDefinition, owner: Owner): unknown {
+    const findRoute = vi.fn(() => new Promise<never>(() => undefined));
+    const sockets = { findRoute } as Partial<ContainerSockets> as ContainerSockets;
+    void runnerOf(definition, { sockets }, owner).run(() => undefined, new AbortController().signal);
+    return findRoute.mock.calls[0];
   }
 
-  test.each<[string, Partial<RunnerDeps>, boolean]>([
-    ['localhost', {}, true],
-    ['127.0.0.2', {}, true],
-    ['::', {}, true],
-    ['0.0.0.0', { mayBeOnBridge: true }, true],
-    ['0.0.0.0', {}, false],
-  ])('for the host %s, and with %j whether the check misses the NAT rule is %s', async (host, deps, misses) => {
+  test.each(['localhost', '127.0.0.2', '::', '0.0.0.0'])('for the host %s, also if NAT may apply', async (host) => {
     const port = await closedPort();
-    const request = requestOf({ tcp: hostPort(host, port) }, deps, fromLabels);
-    expect(request).toEqual(['web', { protocol: 'tcp', host, port }, misses]);
+    expect(requestOf({ tcp: hostPort(host, port) }, fromLabels)).toEqual(['web', { protocol: 'tcp', host, port }]);
   });
 
   test.each<[string, CheckDefinition, Owner]>([
@@ -122,7 +115,7 @@ describe('Docker is asked about a proxy', () => {
     ['without a container', {}, { isFromLabels: true }],
     ['without a port', { tcp: 'localhost' }, fromLabels],
   ])('never for a check %s', async (_title, definition, owner) => {
-    expect(requestOf({ tcp: `127.0.0.1:${await closedPort()}`, ...definition }, {}, owner)).toBeUndefined();
+    expect(requestOf({ tcp: `127.0.0.1:${await closedPort()}`, ...definition }, owner)).toBeUndefined();
   });
 });
 

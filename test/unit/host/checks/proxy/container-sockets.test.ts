@@ -18,7 +18,7 @@ function setUp(enginesOf = (engine: FakeEngine): DockerEngine[] => [engine]) {
 test("a container in another one's network has the ports of that one", async () => {
   const { engine, web, sockets } = setUp();
   const sidecar = engine.run({ name: 'sidecar', networkMode: `container:${web}` });
-  expect(await sockets.findProxiedPort(sidecar, target, true)).toMatchObject({ containerPort: 80, networkOwner: web });
+  expect(await sockets.findRoute(sidecar, target)).toEqual({ containerPort: 80 });
 });
 
 test.each<[string, (engine: FakeEngine) => DockerEngine[]]>([
@@ -26,22 +26,14 @@ test.each<[string, (engine: FakeEngine) => DockerEngine[]]>([
   ['in an ECS task', (engine) => [Object.assign(engine, { ecsTask: {} as never })]],
 ])('%s, no port is behind a proxy', async (_title, enginesOf) => {
   const { web, sockets } = setUp(enginesOf);
-  expect(await sockets.findProxiedPort(web, target, true)).toBeUndefined();
-});
-
-test('the kind of an engine is requested until it has responded once', async () => {
-  const { engine, web, sockets } = setUp();
-  engine.failNext('info');
-  await expect(sockets.findProxiedPort(web, target, false)).rejects.toThrow('simulated failure');
-  for (let check = 0; check < 3; check++) await sockets.findProxiedPort(web, target, false);
-  expect(engine.requestCount('info')).toBe(2);
+  expect(await sockets.findRoute(web, target)).toBe('direct');
 });
 
 test('a later check sees the current ports of a container', async () => {
   const { engine, web, sockets } = setUp();
-  expect(await sockets.findProxiedPort(web, target, true)).toBeDefined();
+  expect(await sockets.findRoute(web, target)).toEqual({ containerPort: 80 });
   engine.stop(web);
-  expect(await sockets.findProxiedPort(web, target, true)).toBeUndefined();
+  expect(await sockets.findRoute(web, target)).toBe('stopped');
 });
 
 test('a socket table is read again only if it is too old and no read is in progress', async () => {
@@ -58,11 +50,12 @@ test('a socket table is read again only if it is too old and no read is in progr
 test.each([
   ['near its limit of processes', { PidsLimit: 8 }, 0],
   ['near its limit of memory', { Memory: 8 << 20 }, 0],
+  ['with a parent cgroup', { CgroupParent: '/ecs/a1' }, 0],
   ['with its own kernel', { Runtime: 'runsc' }, 0],
   ['far below its limits', { PidsLimit: 100, Memory: 64 << 20 }, 1],
 ])('a container %s, with %j, gets %i commands for its socket table', async (_title, HostConfig, commands) => {
   const { clock, engine, web, sockets } = setUp();
-  engine.inspectContainer = async (Id) => ({ Id, HostConfig });
+  engine.inspectContainer = async (Id) => ({ Id, HostConfig, State: { Running: true } });
   Object.assign(engine, { readUsage: async () => ({ processes: 3, memoryBytes: 1 << 20 }) });
   const exec = vi.spyOn(engine, 'exec');
   const { listeners } = sockets.tableOf(web, 0);
@@ -79,8 +72,8 @@ test('a sidecar that may have changed the firewall counts after its exit, and on
   const list = engine.listContainers.bind(engine);
   engine.listContainers = async (options) =>
     (await list(options)).map((each) => ({ ...each, HostConfig: engine.inspectNow(each.Id).HostConfig! }));
-  engine.inspectContainer = async (Id) => ({ Id, HostConfig: { Privileged: true } });
-  const redirections = await Promise.all([web, db].map((id) => sockets.tableOf(id, 0).mayBeRedirected(id)));
+  engine.inspectContainer = async (Id) => ({ Id, HostConfig: { Privileged: Id === init } });
+  const redirections = await Promise.all([web, db].map((id) => sockets.tableOf(id, 0).mayBeRedirected()));
   expect([redirections, engine.requestCount('list')]).toEqual([[true, false], 1]);
 });
 
@@ -89,7 +82,7 @@ test('ports may be redirected while Docker does not list the containers, and onl
   engine.failNext('list');
   const redirections: boolean[] = [];
   for (const sinceMs of [0, 0, 1000]) {
-    redirections.push(await sockets.tableOf(web, sinceMs).mayBeRedirected(web));
+    redirections.push(await sockets.tableOf(web, sinceMs).mayBeRedirected());
     await clock.advance(1000);
   }
   expect(redirections).toEqual([true, true, false]);

@@ -19,7 +19,7 @@ const withoutGrep = printing('executable file not found');
 
 const read = (engine: object) =>
   readListeningSockets(
-    { inspectContainer: async () => ({}), ...engine } as never,
+    { inspectContainer: async () => ({ State: { Running: true } }), ...engine } as never,
     'web',
     80,
     new AbortController().signal,
@@ -33,6 +33,12 @@ test('a container without programs is read from another container in its network
   const runHelper = async ({ hostConfig }: { hostConfig: { NetworkMode: string } }) =>
     hostConfig.NetworkMode === 'container:web' ? tables.split('\n').map((text) => ({ text })) : [];
   expect(await read({ ...withoutGrep, runHelper })).toEqual({ listeners, error: '' });
+});
+
+test('a container with a parent cgroup is read from another container, and gets no command', async () => {
+  const inspectContainer = async () => ({ State: { Running: true }, HostConfig: { CgroupParent: '/ecs/a1' } });
+  const runHelper = async () => tables.split('\n').map((text) => ({ text }));
+  expect(await read({ ...printing('local_address'), inspectContainer, runHelper })).toEqual({ listeners, error: '' });
 });
 
 test.each([

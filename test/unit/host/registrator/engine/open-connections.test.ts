@@ -27,10 +27,21 @@ test.each<[string, FakeExec, object]>([
   engine.onExec = () => exec;
   const counting = countOpenConnections(
     { engine, clock },
-    engine.run({ name: 'web' }),
+    engine.inspectNow(engine.run({ name: 'web' })),
     new Set([80]),
     new AbortController().signal,
   );
   await clock.advance(5000);
   expect(await counting).toEqual(expected);
+});
+
+test.each([
+  ['are counted through /proc', [table('0500000A')], { count: 1 }],
+  ['are not counted with a command', undefined, { error: expect.stringContaining('limit') }],
+])('the connections of a container with a parent cgroup %s', async (_title, tables, expected) => {
+  const clock = new VirtualClock();
+  const engine = Object.assign(new FakeEngine({ clock }), { readSocketTables: async () => tables });
+  const inspect = { ...engine.inspectNow(engine.run({ name: 'web' })), HostConfig: { CgroupParent: '/ecs/a1' } };
+  const { signal } = new AbortController();
+  expect(await countOpenConnections({ engine, clock }, inspect, new Set([80]), signal)).toEqual(expected);
 });
