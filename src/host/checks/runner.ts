@@ -57,12 +57,14 @@ export interface CheckRunner {
 /**
  * Returns the result of a program that has ended: exit code 0 is passing, 1 is warning, and any other is critical.
  * A failure always has an output, because a critical check without one cannot be told from a check that has not run.
+ * @param statusOfOne The status for exit code 1.
  */
 export function resultOfExit(
   { exitCode, signal }: { readonly exitCode: number | null; readonly signal?: string | null },
   output: string,
+  statusOfOne: CheckStatus = 'warning',
 ): CheckResult {
   if (exitCode === 0) return { status: 'passing', output };
   const ending = signal ? `terminated by ${signal}` : `exit status ${exitCode ?? 'unknown'}`;
-  return { status: exitCode === 1 ? 'warning' : 'critical', output: output === '' ? ending : output };
+  return { status: exitCode === 1 ? statusOfOne : 'critical', output: output === '' ? ending : output };
 }

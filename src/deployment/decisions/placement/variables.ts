@@ -14,8 +14,9 @@ export const allVariablesAt = memoize(
   },
 );
 
+/** Omits the empty variables. A blank one counts as set, because a change of the derived labels replaces containers. */
 export const variablesAt = memoize((serviceOnHost: ServiceOnHost): ReturnType<typeof variablesOf> =>
-  allVariablesAt(serviceOnHost).filter(({ value }) => value !== ''),
+  allVariablesAt(serviceOnHost).filter(({ value, isBlank }) => value !== '' || isBlank),
 );
 
 /** Returns the checks and the variables for all ports, by keys such as `cluster_ports`. */
