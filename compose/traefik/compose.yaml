@@ -28,7 +28,6 @@ services:
     user: "0"
     entrypoint: [portolan-drop-root]
     cap_add: [SETUID, SETGID, DAC_OVERRIDE] # `docker compose exec` needs the last one for the agent's files.
-    group_add: ["${DOCKER_GID:-8500}"]
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
@@ -49,11 +48,10 @@ services:
       - data:/portolan/data
       # Mounts the Docker socket. In your own copy, you can replace the line with the one that you need:
       #   by default               /var/run/docker.sock:/host/run/docker.sock:ro
-      #   with DOCKER_GID          /var/run:/host/run:ro
       #   with DOCKER_SOCKET_DIR   DIRECTORY:/host/run:ro
       #   with DOCKER_SOCKET       FILE:/host/run/docker.sock:ro
       # A directory survives a restart of Docker with `live-restore`, but does not work with Docker Desktop.
-      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run/docker.sock${DOCKER_GID:+/..}:/host/run/docker.sock${DOCKER_GID:+/..}}${DOCKER_SOCKET_DIR:+:/host/run}}${DOCKER_SOCKET:+:/host/run/docker.sock}:ro
+      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run/docker.sock:/host/run/docker.sock}${DOCKER_SOCKET_DIR:+:/host/run}}${DOCKER_SOCKET:+:/host/run/docker.sock}:ro
     ports:
       - "127.0.0.1:${EXAMPLE_PORT:-8500}:8500" # The API allows unauthenticated writes, so it is on loopback only.
 

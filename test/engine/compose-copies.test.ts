@@ -75,25 +75,22 @@ describe.skipIf(skipReason !== undefined)('a copy of a local example', { timeout
     });
   });
 
-  test.each([`DOCKER_GID=${socketGroup}`, 'DOCKER_SOCKET_DIR=/run'])(
-    'with %s, the agent runs without root, and registers a container after a restart of Docker',
-    async (variables) => {
-      await startCopy('traefik', variables);
-      await waitForPassing('traefik-shop', 2);
-      const status = await machine.docker('exec', 'traefik-portolan-1', 'cat', '/proc/1/status');
-      expect(status).toMatch(/^Uid:(\s+8500){4}$/m);
-      await machine.stopDocker();
-      await machine.startDocker();
-      await machine.sh('docker run -d -p 80 -l SERVICE_NAME=later busybox:1.36 httpd -f');
-      await waitForPassing('later', 1);
-    },
-  );
+  test('with DOCKER_SOCKET_DIR, the agent runs without root, and registers a container after a restart of Docker', async () => {
+    await startCopy('traefik', 'DOCKER_SOCKET_DIR=/run');
+    await waitForPassing('traefik-shop', 2);
+    const status = await machine.docker('exec', 'traefik-portolan-1', 'cat', '/proc/1/status');
+    expect(status).toMatch(/^Uid:(\s+8500){4}$/m);
+    await machine.stopDocker();
+    await machine.startDocker();
+    await machine.sh('docker run -d -p 80 -l SERVICE_NAME=later busybox:1.36 httpd -f');
+    await waitForPassing('later', 1);
+  });
 
-  // Compose versions differ in how they pass a mount to Docker, and only Docker can remove the `..` from its source.
+  // Compose versions differ in how they expand the nested variables of the mount.
   test.each(skipReason === undefined ? readdirSync(olderComposeDir) : [])(
-    'with DOCKER_GID, Compose %s mounts the directory of the socket',
+    'with DOCKER_SOCKET_DIR, Compose %s mounts the directory of the socket',
     async (version) => {
-      await startCopy('traefik', `DOCKER_GID=${socketGroup} DOCKER_CONFIG=${join(olderComposeDir, version)}`);
+      await startCopy('traefik', `DOCKER_SOCKET_DIR=/run DOCKER_CONFIG=${join(olderComposeDir, version)}`);
       await waitForPassing('traefik-shop', 2);
       expect(await machine.docker('exec', 'traefik-portolan-1', 'ls', '/host/run')).toContain('docker.pid');
     },

@@ -42,7 +42,7 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind });
-    environment = { DOCKER_SOCKET_DIR: build.socketDir, DOCKER_GID: await build.socketGroup() };
+    environment = { DOCKER_SOCKET_DIR: build.socketDir };
     // Run the commands from the Compose file's header comment with no delay between them, as a user who pastes them
     // would.
     await compose('up', '-d', '--build', '--wait');

@@ -50,7 +50,7 @@ function describeMissingSocket({ socketPath, fallbackReason }: SocketEndpoint, i
     return (
       `${missing} in this container, because it is a link to ${target}, outside the mounted directory. ` +
       `Mount the socket file instead of its directory, as in "-v /var/run/docker.sock:${socketPath}". ` +
-      'With a local example, unset DOCKER_GID and DOCKER_SOCKET_DIR, also in .env. ' +
+      'With a local example, unset DOCKER_SOCKET_DIR, also in .env. ' +
       'With another Compose file that uses the variable, set DOCKER_SOCKET=/var/run/docker.sock'
     );
   }
@@ -91,8 +91,8 @@ function describeDenial({ socketPath }: SocketEndpoint, isInContainer: boolean):
   if (isInContainer) {
     // With Docker Desktop and rootless Docker, the group differs from the one that the host shows.
     return (
-      `${addGroupToContainer(String(file.gid))}. In Compose, use group_add, or DOCKER_GID=${file.gid} if the file uses ` +
-      `that variable. In this container, the socket has group ${file.gid}, but the process has only ${groups.join(', ')}`
+      `${addGroupToContainer(String(file.gid))}. In Compose, use group_add. ` +
+      `In this container, the socket has group ${file.gid}, but the process has only ${groups.join(', ')}`
     );
   }
   if (process.platform !== 'linux') return `the socket belongs to user ${file.uid}. Start Docker as your own user`;

@@ -2,7 +2,7 @@
 // syntax as Compose.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join, normalize } from 'node:path';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { matchesTerm, parseSelectorTerm, splitSelector } from '../../../src/host/registrator/options/selector.ts';
@@ -16,14 +16,13 @@ interface Service {
   readonly environment?: Readonly<Record<string, string>>;
   readonly volumes?: readonly string[];
   readonly user?: string;
-  readonly group_add?: readonly string[];
 }
 
 const localExamples = ['cluster', 'consul-servers', 'one-box', 'traefik'];
 const readServices = (...path: string[]): Readonly<Record<string, Service>> =>
   parse(readFileSync(join(examples, ...path), 'utf8'), { merge: true }).services;
 
-/** Returns the mount of the socket, and the user and groups with which the agent's container starts. */
+/** Returns the mount of the socket, and the user with which the agent's container starts. */
 function socketAccessOf(example: string, env: Record<string, string>) {
   const expand = (text: string): string =>
     execFileSync('/bin/sh', ['-c', `echo "${text}"`], { env, encoding: 'utf8' }).trim();
@@ -31,19 +30,17 @@ function socketAccessOf(example: string, env: Record<string, string>) {
     ({ environment }) => environment?.['DOCKER_HOST'] === 'unix:///host/run/docker.sock',
   )!;
   const mount = expand(agent.volumes!.find((volume) => volume.includes('DOCKER_SOCKET'))!);
-  return { mount: mount.split(':').map(normalize).join(':'), user: agent.user, groups: agent.group_add?.map(expand) };
+  return { mount, user: agent.user };
 }
 
 test.each([...localExamples, 'host'])(
   'compose/%s mounts the Docker socket from either DOCKER_SOCKET_DIR or DOCKER_SOCKET',
   (name) => {
-    for (const DOCKER_GID of ['', '999']) {
-      const mountWith = (env: Record<string, string>): string => socketAccessOf(name, { ...env, DOCKER_GID }).mount;
-      expect(mountWith({ DOCKER_SOCKET_DIR: '/run/user/1000' })).toBe('/run/user/1000:/host/run:ro');
-      for (const DOCKER_SOCKET_DIR of ['', '/run/user/1000']) {
-        const mount = mountWith({ DOCKER_SOCKET: '/run/podman.sock', DOCKER_SOCKET_DIR });
-        expect(mount).toBe('/run/podman.sock:/host/run/docker.sock:ro');
-      }
+    const mountWith = (env: Record<string, string>): string => socketAccessOf(name, env).mount;
+    expect(mountWith({ DOCKER_SOCKET_DIR: '/run/user/1000' })).toBe('/run/user/1000:/host/run:ro');
+    for (const DOCKER_SOCKET_DIR of ['', '/run/user/1000']) {
+      const mount = mountWith({ DOCKER_SOCKET: '/run/podman.sock', DOCKER_SOCKET_DIR });
+      expect(mount).toBe('/run/podman.sock:/host/run/docker.sock:ro');
     }
   },
 );
@@ -52,28 +49,14 @@ test("compose/host mounts the socket's directory by default", () => {
   expect(socketAccessOf('host', {}).mount).toBe('/var/run:/host/run:ro');
 });
 
-test.each(localExamples)('compose/%s mounts the socket file by default, and its directory with DOCKER_GID', (name) => {
-  expect(socketAccessOf(name, {})).toEqual({
-    mount: '/var/run/docker.sock:/host/run/docker.sock:ro',
-    user: '0',
-    groups: ['8500'],
-  });
-  expect(socketAccessOf(name, { DOCKER_GID: '999' })).toEqual({
-    mount: '/var/run:/host/run:ro',
-    user: '0',
-    groups: ['999'],
-  });
+test.each(localExamples)('compose/%s mounts the socket file by default, and starts as root', (name) => {
+  expect(socketAccessOf(name, {})).toEqual({ mount: '/var/run/docker.sock:/host/run/docker.sock:ro', user: '0' });
 });
 
 test.each(localExamples)("compose/%s needs no file outside its folder, except to build the agent's image", (name) => {
   const services = Object.values(readServices(name, 'compose.yaml'));
   expect(services.filter((service) => service.extends !== undefined)).toEqual([]);
   expect(services.filter(({ build, image }) => build?.startsWith('..') === true && image !== 'portolan')).toEqual([]);
-});
-
-test('compose/docker-socket.yaml has the services that copies of released examples extend', () => {
-  const names = Object.keys(readServices('docker-socket.yaml'));
-  expect(names).toEqual(['socket', 'socket-dir', 'socket-gid', 'socket-dir-gid']);
 });
 
 test.each(localExamples)('a second copy of compose/%s shares no address, port or service with the first', (name) => {

@@ -83,7 +83,7 @@ describe('a denied socket', () => {
     vi.spyOn(process, 'platform', 'get').mockReturnValue('linux');
     const { container, host } = messagesOf('EACCES');
     expect(container).toContain(`"docker run --group-add ${gid}"`);
-    expect(container).toContain(`DOCKER_GID=${gid} `);
+    expect(container).toContain('In Compose, use group_add.');
     expect(container).toContain(`the socket has group ${gid}, but the process has only 8500, 8501`);
     expect(host).toContain(`sock: run "sudo usermod -aG ${groupNameOf(gid)} $USER"`);
   });
