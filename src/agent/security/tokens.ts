@@ -21,7 +21,6 @@ export function isSameSecret(a: string, b: string): boolean {
 
 /** The name under which Consul 1.11 and later save the agent master token. They prefer it to `agent_master`. */
 const recoveryTokenName = 'agent_recovery';
-const bothAccepted = 'accepting both; to keep only one, set it with "portolan acl set-agent-token recovery"';
 
 export class AgentTokens {
   readonly #file: StateFile<Readonly<Record<string, unknown>>>;
@@ -31,11 +30,6 @@ export class AgentTokens {
   #configured: AgentTokenSet;
   /** The loaded file. Its unknown tokens are written back, so that Consul finds them after a rollback. */
   #saved: Readonly<Record<string, unknown>> = {};
-  /**
-   * Set while only Consul has saved the agent master token. Releases up to 0.7.0 did not read that token and accepted the
-   * configured one, which therefore stays valid too.
-   */
-  #keepsConfiguredMaster = false;
 
   constructor(dependencies: {
     readonly configured: AgentTokenSet;
@@ -60,15 +54,14 @@ export class AgentTokens {
   async load(): Promise<void> {
     const { value: saved = {} } = await this.#file.read();
     this.#saved = saved;
-    this.#keepsConfiguredMaster = Boolean(saved[recoveryTokenName]) && !saved['agent_master'];
     for (const name of agentTokenNames) {
       const secret = name === 'agent_master' ? saved[recoveryTokenName] || saved[name] : saved[name];
       if (typeof secret !== 'string' || secret === '') continue;
       this.#setByApi[name] = secret;
       if (this.#configured[name] !== '' && this.#configured[name] !== secret) {
-        const used =
-          name === 'agent_master' && this.#keepsConfiguredMaster ? bothAccepted : 'using the persisted token';
-        this.#logger.warn(`"${name}" token present in both the configuration and persisted token store, ${used}`);
+        this.#logger.warn(
+          `"${name}" token present in both the configuration and persisted token store, using the persisted token`,
+        );
       }
     }
   }
@@ -106,8 +99,7 @@ export class AgentTokens {
 
   /** All tokens that are set. */
   get secrets(): readonly string[] {
-    const secrets = [...agentTokenNames.map((name) => this.#token(name)), this.#secondMaster];
-    return secrets.filter((secret) => secret !== '');
+    return agentTokenNames.map((name) => this.#token(name)).filter((secret) => secret !== '');
   }
 
   /** The tokens that the servers resolve, by name. They are "" if they are not set. */
@@ -116,30 +108,23 @@ export class AgentTokens {
   }
 
   isAgentMaster(secret: string): boolean {
-    const accepted = [this.#token('agent_master'), this.#secondMaster];
-    return secret !== '' && accepted.some((expected) => expected !== '' && isSameSecret(secret, expected));
+    return secret !== '' && isSameSecret(secret, this.#token('agent_master'));
   }
 
   /** Replaces one of the agent's tokens. If persistence is enabled, it resolves when the token is saved to disk. */
   async set(name: AgentTokenName, secret: string): Promise<void> {
     this.#setByApi[name] = secret;
-    if (name === 'agent_master') this.#keepsConfiguredMaster = false;
     this.#onChange();
     this.#logger.info("Updated agent's ACL token", { token: name });
     await this.#file.write(() => this.#encode());
   }
 
-  /** A new agent master token is saved under both names, because each earlier version reads only `agent_master`. */
+  /** The agent master token is saved under both names, because Consul before 1.11 reads only `agent_master`. */
   #encode(): Readonly<Record<string, unknown>> {
     const document = { ...this.#saved };
     for (const name of agentTokenNames) document[name] = this.#setByApi[name] || undefined;
     document[recoveryTokenName] = document['agent_master'];
-    if (this.#keepsConfiguredMaster) delete document['agent_master'];
     return document;
-  }
-
-  get #secondMaster(): string {
-    return this.#keepsConfiguredMaster ? this.#configured.agent_master : '';
   }
 
   #token(name: AgentTokenName): string {

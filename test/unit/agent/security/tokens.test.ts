@@ -64,14 +64,13 @@ describe('the agent’s own tokens', () => {
       await tokens.load();
       expect([tokens.isAgentMaster('r'), tokens.user, tokens.dns, tokens.files]).toEqual([true, 'x', 'n', 'f']);
       await tokens.set('agent', 'a');
-      const formerName = 'agent_master' in recovery && { agent_master: 'r' };
-      expect(saved()).toEqual({ ...others, agent: 'a', ...formerName, agent_recovery: 'r' });
+      expect(saved()).toEqual({ ...others, agent: 'a', agent_master: 'r', agent_recovery: 'r' });
       await tokens.set('agent_master', '');
       expect(saved()).toEqual({ ...others, agent: 'a' });
     },
   );
 
-  test('the configured agent master token stays valid beside one that only Consul has saved', async () => {
+  test('a recovery token that Consul has saved replaces the configured agent master token', async () => {
     const files = new MemoryFiles();
     await files.write('acl-tokens.json', JSON.stringify({ agent_recovery: 'r' }));
     const accepted = (tokens: AgentTokens) => ['m', 'r', 'new'].filter((secret) => tokens.isAgentMaster(secret));
@@ -80,10 +79,8 @@ describe('the agent’s own tokens', () => {
       await started.tokens.load();
       return started;
     };
-    await (await restart()).tokens.set('agent', 'a');
     const { tokens, warnings } = await restart();
-    expect([accepted(tokens), warnings]).toEqual([['m', 'r'], [expect.stringContaining('accepting both')]]);
-    expect(tokens.secrets).toContain('m');
+    expect([accepted(tokens), warnings]).toEqual([['r'], [expect.stringContaining('using the persisted token')]]);
     await tokens.set('agent_master', 'new');
     expect([accepted(tokens), accepted((await restart()).tokens)]).toEqual([['new'], ['new']]);
   });
