@@ -33,7 +33,7 @@ export class FakeHosts {
     this.write(`${name}/routes`, lines(Object.entries(routes ?? { '*': addresses[0] }).map((pair) => pair.join(' '))));
   }
 
-  /** Creates working hosts as version 0.3.0 of the script left them, and the workstation's files. */
+  /** Creates working hosts without a fixed address, and the workstation's files. */
   addCluster(secrets: Readonly<Record<string, 'server' | 'host'>>): void {
     for (const file of ['server.secret', 'host.secret', 'admin.token', 'deploy.token', 'viewer.token']) {
       this.write(`cluster/secrets/${file}`, `${file}\n`);
@@ -103,7 +103,7 @@ export class FakeHosts {
   /** Runs a command that must succeed. @returns its output. */
   async succeeds(command: string, variables?: NodeJS.ProcessEnv): Promise<string> {
     const result = await this.run(command, variables);
-    expect(result).toMatchObject({ code: 0 });
+    expect(result, result.output).toMatchObject({ code: 0 });
     return result.output;
   }
 
