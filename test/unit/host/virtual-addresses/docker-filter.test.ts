@@ -65,7 +65,7 @@ describe('with iptables', () => {
     expect(commandsOf('iptables').filter((command) => command.includes('connlabel'))).toHaveLength(2);
   });
 
-  test('after an upgrade from 0.3.0, packets keep the mark until the new rule is in place', async () => {
+  test('if the table does not say whether it marks packets, they keep the mark until the new rule is in place', async () => {
     await host.setLocal([db], [{ ...dbPort, firewall: undefined }]);
     host.virtual.stop();
     host.kernel.sets!.delete('marked');
