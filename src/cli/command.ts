@@ -54,7 +54,7 @@ export interface CliDependencies {
 }
 
 export interface VersionInfo {
-  /** Portolan's own version, such as `0.1.0`. */
+  /** Portolan's own version, such as `1.2.3`. */
   readonly version: string;
   /** The commit of this build, or "" if unknown. */
   readonly revision: string;

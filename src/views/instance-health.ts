@@ -26,7 +26,7 @@ export const isAgentCheck = ({ CheckID }: HealthCheck): boolean => CheckID === '
 
 /**
  * Returns whether a check looks like a new one, which is critical and has no output until its first result. A failed
- * check looks the same with `discard_check_output`, and after a silent command on Consul or on Portolan up to 0.9.0.
+ * check looks the same with `discard_check_output`, and after a silent command on Consul.
  */
 export const hasNoResult = (status: string | undefined, output: string | undefined): boolean =>
   status === 'critical' && output === '';

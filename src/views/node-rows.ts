@@ -13,7 +13,7 @@ export interface NodeRow {
   readonly address: string;
   /** `external` is a node without an agent. The role is "" if the gossip pool of the datacenter is unknown. */
   readonly role: 'leader' | 'server' | 'client' | 'external' | '';
-  /** `Portolan 0.2.0`, `Consul 1.8.7`, or "". */
+  /** `Portolan 1.2.3`, `Consul 1.8.7`, or "". */
   readonly product: string;
   /** Whether the agent is a member of the cluster and does not respond. */
   readonly isDown: boolean;
@@ -104,7 +104,7 @@ export function nodeRows(input: {
 export function productOf(member: Member | undefined): string {
   const [version] = buildOf(member);
   if (version === undefined) return '';
-  return isConsulMember(member) ? `Consul ${version}` : `Portolan ${member?.Tags[portolanVersionTag] ?? '0.1.0'}`;
+  return isConsulMember(member) ? `Consul ${version}` : `Portolan ${member?.Tags[portolanVersionTag] ?? ''}`.trim();
 }
 
 export function isConsulMember(member: Member | undefined): boolean {

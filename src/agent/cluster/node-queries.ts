@@ -51,9 +51,7 @@ export class NodeQueries<T extends { readonly error: string }> {
       await query.finished;
       const payload = query.responses.find(({ from }) => from === node)?.payload;
       if (payload !== undefined) return decodeShape(this.#question.response, payload);
-      return this.#question.failure(
-        `the agent on ${node} does not respond to the question, as earlier versions never do`,
-      );
+      return this.#question.failure(`the agent on ${node} does not respond to the question`);
     } catch (error) {
       return this.#question.failure(messageOf(error));
     }

@@ -4,7 +4,7 @@ declare const PORTOLAN_REVISION: string | undefined;
 
 export const portolanVersion: string = typeof PORTOLAN_VERSION === 'string' ? PORTOLAN_VERSION : '0.0.0-source';
 export const portolanRevision: string = typeof PORTOLAN_REVISION === 'string' ? PORTOLAN_REVISION : '';
-/** The gossip tag in which an agent publishes `portolanVersion`. Agents of version 0.1.0 do not have it. */
+/** The gossip tag in which an agent publishes `portolanVersion`. */
 export const portolanVersionTag = 'portolan_version';
 /** The Consul version whose protocols and API this agent implements. Clients parse it. */
 export const compatibleVersion = '1.8.7';

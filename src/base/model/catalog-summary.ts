@@ -23,7 +23,7 @@ export interface ServiceSummary extends UnhealthyCounts {
   readonly Nodes: number;
   /** The union of the tags of all instances. */
   readonly Tags: readonly string[];
-  /** The number of instances without a check of their own. Servers of version 0.1.0 do not count them. */
+  /** The number of instances without a check of their own. */
   readonly Unchecked: number;
   /** The first few of the service's nodes that have a failing node check. Both fields are omitted if there are none. */
   readonly FailingNodes?: readonly string[];

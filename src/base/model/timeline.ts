@@ -39,7 +39,7 @@ export interface TimelineEvent {
   /** Set for container events. */
   readonly image?: string;
   readonly exitCode?: number;
-  /** Why the container has exited. Agents up to version 0.9.0 omit this field and the next three. */
+  /** Why the container has exited. */
   readonly cause?: ExitCause;
   /** Set for an exit in a restart loop: the time of the loop's first exit, and the number of its exits so far. */
   readonly restartLoop?: { readonly since: number; readonly exits: number };

@@ -127,7 +127,7 @@ function readErrorFinding(message: string, local: AgentFindings): Finding {
 
 function unknownFindings(nodes: readonly string[], { reportsGap }: Cluster): Finding[] {
   if (nodes.length === 0) return [];
-  const why = reportsGap || 'An agent sends no report if it is an earlier version or Consul, or has only just started.';
+  const why = reportsGap || 'An agent sends no report if it is Consul, or has only just started.';
   return [
     {
       code: 'host_unknown',

@@ -34,7 +34,7 @@ function sortByState(rows: readonly HostRow[]): readonly HostRow[] {
   return groups.sort((a, b) => bySeverity(worstIn(a), worstIn(b))).flat();
 }
 
-/** The planner also needs the verdicts on containers without a service. Earlier planners skip a row without an address. */
+/** The planner also needs the verdicts on containers without a service. */
 export function toVerdictRows({ view, containers }: Pick<Host, 'view' | 'containers'>): readonly object[] {
   const listed = new Set(view.rows.map(({ container }) => container?.id));
   const others = containers.filter(({ id, compose }) => compose !== undefined && !listed.has(id));

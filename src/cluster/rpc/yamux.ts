@@ -59,9 +59,8 @@ const unacknowledgedMax = 256;
 const lastStreamId = 0xffff_ffff;
 
 /**
- * The maximum number of concurrent streams in a session. Older servers accept no more than this, so a client opens
- * another connection if it needs more. If the `admitsStream` option is set, it replaces this limit for incoming
- * streams.
+ * The maximum number of concurrent streams in a session. A client opens another connection if it needs more. If the
+ * `admitsStream` option is set, it replaces this limit for incoming streams.
  */
 const yamuxStreamsMax = 2048;
 /** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */

@@ -1,6 +1,6 @@
 /**
- * Keeps a copy of the list of services or of members. Portolan's servers send its changes. Consul's servers and those
- * before version 0.4.0 send the full list after every registration, so the agent reads it less often as it grows.
+ * Keeps a copy of the list of services or of members. Portolan's servers send its changes. Consul's servers send the
+ * full list after every registration, so the agent reads it less often as it grows.
  */
 import type { Clock } from '../../base/interfaces/index.ts';
 import {

@@ -18,12 +18,10 @@ export function successorsIn(reports: readonly Pick<HostReport, 'containers'>[])
   return (exit) => {
     const { id, services, at, hasRestarted } = exit;
     const listed = byId.get(id);
-    // An older agent names the workload only in its list of containers.
-    const workload = listed ?? exit;
     // Compose starts a crashed container again, so another replica does not replace it, even if it has started later.
     const isSuccessor = (other: ReportedContainer): boolean =>
       Date.parse(other.startedAt) > at &&
-      !areDifferentWorkloads(workload, other) &&
+      !areDifferentWorkloads(exit, other) &&
       !(listed !== undefined && isSameComposeService(listed, other));
     return (
       !hasRestarted &&

@@ -241,7 +241,7 @@ describe('the cluster lists', () => {
       { ...node, Node: 'host-1', Address: '192.0.2.10' },
       { ...node, Node: 'host-2', Address: '192.0.2.11', Critical: 1 },
     ],
-    members: [member('host-1', { portolan_version: '0.2.0' }), member('host-2', {})],
+    members: [member('host-1', { portolan_version: '1.2.0' }), member('host-2', { portolan_version: '1.1.0' })],
     failingChecks: [{ ...failing, Output: 'no database', Type: 'ttl' } as HealthCheck],
     reports: [],
     failingContainers: [],
@@ -273,8 +273,8 @@ j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit
 dc1   2 nodes: 2 up                                               live  14:45:40
 
   NODE   │  STATUS  ADDRESS     VERSION         SERVICES
-> host-2 (● up      192.0.2.11  Portolan 0.1.0  1 of 3 instances critical
-  host-1 (● up      192.0.2.10  Portolan 0.2.0  3 instances, none failing
+> host-2 (● up      192.0.2.11  Portolan 1.1.0  1 of 3 instances critical
+  host-1 (● up      192.0.2.10  Portolan 1.2.0  3 instances, none failing
 `);
   });
 

@@ -67,8 +67,8 @@ const compose = (project: string, name: string) => ({ compose: { project, servic
 /** Returns the fields of a report in which a newer container provides the service of a crashed one. */
 function crashBeside(crashed: object, newer: object, isListed = true): object {
   const stopped = { ...running, ...crashed, id: 'b', name: 'ko', state: 'exited', startedAt: '', services: [] };
-  // The exits of an older agent have no workload, and a removed container is known only by its exit.
-  const exit = { ...crash, ...(!isListed && crashed), id: 'b', container: 'ko', hasRestarted: false };
+  // A removed container is known only by its exit.
+  const exit = { ...crash, ...crashed, id: 'b', container: 'ko', hasRestarted: false };
   return { containers: [{ ...running, ...newer }, ...(isListed ? [stopped] : [])], exits: [exit] };
 }
 

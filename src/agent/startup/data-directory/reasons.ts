@@ -82,7 +82,7 @@ export function inMemoryProblem(directory: string): ProblemReport {
   };
 }
 
-/** It has no code of its own, because `doctor` of an earlier release fails for a code that it does not know. */
+/** It has no code of its own, because `doctor` and an upgrade fail for a code that their version does not know. */
 export const tooFewVolumesProblem = {
   code: 'data_directory_unused',
   title: 'Too few servers have their own volume',

@@ -1,7 +1,6 @@
 /**
  * Gives zero, negative and very large values of numbers and durations the same meaning as in Consul. Some values that
- * Consul cannot use were accepted by earlier Portolan versions. They are replaced by the default with a warning, so
- * that existing configurations still load.
+ * Consul loads but cannot use are replaced by the default, with a warning.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import { ConfigError, type Warn } from '../schema/types-and-merging.ts';

@@ -3,7 +3,7 @@
 /** The definition from which an orchestrator has created a container. */
 export interface Workload {
   readonly compose?: { readonly project: string; readonly service: string };
-  /** `ecs:FAMILY/CONTAINER` or `swarm:SERVICE`. Agents and leaders up to version 0.9.0 omit it. */
+  /** `ecs:FAMILY/CONTAINER` or `swarm:SERVICE`. */
   readonly taskTemplate?: string;
 }
 

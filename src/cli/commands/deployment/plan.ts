@@ -97,7 +97,7 @@ export const deploymentPlan = command({
   },
 });
 
-/** Earlier scripts pass no token. They get the feature of this version, and their connections show whether it works. */
+/** A host whose services are not listed gets no token. The feature is then assumed, and the connections test it. */
 function hasPrivatePorts(agent: AgentClient): Promise<boolean> {
   return agent.json<VirtualAddressesView>('GET', '/v1/agent/virtual-addresses').then(
     (view) => view.hasPrivatePorts === true,

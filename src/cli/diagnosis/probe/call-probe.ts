@@ -44,7 +44,7 @@ interface Call {
 export interface ProbeResult extends Call {
   /** The DNS servers to which outside names go, as far as `/etc/resolv.conf` tells. */
   readonly resolvers: readonly string[];
-  /** After a failure, the content of `/proc/net/route`. The probe of an older image omits it. */
+  /** After a failure, the content of `/proc/net/route`. */
   readonly routeTable?: string;
   readonly usesDockerResolver: boolean;
   /** Whether the permissions of `/etc/resolv.conf` deny access to the probe, which does not run as root. */

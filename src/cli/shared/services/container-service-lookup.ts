@@ -87,7 +87,7 @@ async function explainContainer(
   }
 }
 
-/** Returns undefined if the agent cannot count connections, as with Consul and earlier versions. */
+/** Returns undefined if the agent cannot count connections, as with Consul. */
 export async function readOpenConnections(agent: AgentClient, container: string): Promise<OpenConnections | undefined> {
   try {
     const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${container}`, {

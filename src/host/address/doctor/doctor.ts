@@ -52,7 +52,7 @@ export interface DoctorSettings {
   readonly metadata: 'auto' | 'always' | 'never';
   /** The member addresses that the local agent reports. Omitted if no local agent responds. */
   readonly pool?: { readonly agent: string; readonly members: readonly string[] };
-  /** The first lines of the report, such as `['Portolan', '0.1.0']` and `['Node', 'v20.19.0']`. */
+  /** The first lines of the report, such as `['Portolan', '1.2.3']` and `['Node', 'v20.19.0']`. */
   readonly versions: readonly (readonly [name: string, version: string])[];
 }
 

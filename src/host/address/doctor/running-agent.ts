@@ -18,7 +18,7 @@ export interface RunningAgent {
   readonly listeners: readonly ApiListener[];
   /** It is false if the registrator is disabled, as on a server that has no Docker socket. */
   readonly usesDocker: boolean;
-  /** Undefined for Consul and for releases before 0.4.0. */
+  /** Undefined for Consul. */
   readonly detection: AddressDetection | undefined;
 }
 

@@ -12,7 +12,7 @@ import { type ForwardChain, Iptables, userChainJump } from './iptables.ts';
 
 /** Other programs may use the same label or mark, so both rules also require a translation. */
 const labelRule = '-m conntrack --ctstate DNAT -m connlabel --label 126 -j ACCEPT';
-/** The rule for hosts without the label match. Version 0.3.0 wrote it on all hosts. */
+/** The rule for hosts without the label match. */
 const markRule = `-m conntrack --ctstate DNAT -m mark --mark ${acceptMark}/${acceptMark} -j ACCEPT`;
 const ownRules = [labelRule, markRule];
 /** Docker uses one of the two backends of iptables. Some hosts install only one, without a suffix. */

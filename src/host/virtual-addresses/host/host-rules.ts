@@ -268,7 +268,7 @@ export class HostRules {
     onChange(changed);
     for (const id of changed) {
       const path = after.paths.get(id);
-      // An earlier version has left this port open to all. The members' calls would fail until the table knows them.
+      // The inherited table may have this port open to all. The members' calls would fail until the table knows them.
       if (path?.port.isRestricted === true && before.paths.has(id) && this.#members.length === 0)
         void this.#firstMembers?.then(() => this.#writePort(id, this.part.paths.get(id)));
       else this.#writePort(id, path);

@@ -21,7 +21,7 @@ export async function readInheritedPorts(nft: Nft, services: readonly LocalServi
     if (clusterPort === undefined) withoutClusterPort.add(service.ID);
     else byClusterPort.set(clusterPort, service);
   }
-  // The table of version 0.2.0 has none of these sets.
+  // The table does not exist before the first start, or after a reboot.
   const list: Nft['list'] = (name) => nft.list(name).catch(() => []);
   const members = (await list('members')).map(({ key }) => key[0]!);
   const privatePorts = new Set(await list('private_cluster_ports'));

@@ -194,7 +194,7 @@ async function bootstrap(api: EndpointContext, request: ApiRequest): Promise<Htt
   } catch (error) {
     if (error instanceof CallError && failedWith(error, methodNotFound)) {
       throw badRequest(
-        '"BootstrapSecret" needs servers that run a version of Portolan after 0.8.0. Nothing was changed. ' +
+        '"BootstrapSecret" needs servers that run Portolan. Nothing was changed. ' +
           'Omit the secret, or set acl.tokens.master on the servers instead',
       );
     }

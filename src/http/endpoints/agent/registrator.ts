@@ -26,7 +26,7 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   readonly hostAddress: { readonly [K in keyof HostAddress]: HostAddress[K] | undefined };
   /** One entry per watched engine. Empty if this agent does not register containers. */
   readonly engines: readonly EngineView[];
-  /** The recent exits of containers that were deployed or had services. Earlier versions omit the field. */
+  /** The recent exits of containers that were deployed or had services. */
   readonly exits?: readonly ContainerExit[];
   /** The state of the containers that `portolan deploy` has created. Omitted if there are none. */
   readonly deployed?: readonly DeployedContainer[];
@@ -35,7 +35,7 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
 interface EngineView {
   readonly status: RegistratorStatus;
   readonly containers: readonly ContainerExplanation[];
-  /** The open TCP connections of one container, with `?connections`. Earlier versions omit the field. */
+  /** The open TCP connections of one container, with `?connections`. */
   readonly connections?: OpenConnections;
   /** The reason why the containers could not be listed. */
   readonly error?: string;

@@ -118,8 +118,6 @@ test('the worst state of a lane is computed only from the selected time range', 
 test('a service without a check is not drawn as one without a result', () => {
   expect(statesOf([event(1, 'registered', { hasCheck: false }), event(2, 'gone')], [])).toEqual(['1 unchecked']);
   expect(statesOf([event(1, 'registered', { hasCheck: true }), event(2, 'gone')], [])).toEqual(['1 pending']);
-  // An older agent does not say whether the service has a check.
-  expect(statesOf([event(1, 'registered')], [])).toEqual(['1 unchecked']);
 });
 
 const ofContainer = (at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent =>
@@ -130,9 +128,9 @@ test.each<[string, readonly TimelineEvent[], Partial<TimelineEvent>, isFailure: 
   ['the end of a job', [], { cause: 'finished', exitCode: 0 }, false],
   ['a crash', [], { cause: 'crashed', exitCode: 1 }, true],
   ['a crash after a reload', [ofContainer(10_000, 'stopping', { isReload: true })], { cause: 'crashed' }, true],
-  ['a stop on an older agent', [ofContainer(10_000, 'stopping')], { exitCode: 137 }, false],
-  ['the end of a job on an older agent', [], { exitCode: 0 }, false],
-  ['a crash on an older agent', [], { exitCode: 1 }, true],
+  ['a stop without a recorded cause', [ofContainer(10_000, 'stopping')], { exitCode: 137 }, false],
+  ['the end of a job without a recorded cause', [], { exitCode: 0 }, false],
+  ['a crash without a recorded cause', [], { exitCode: 1 }, true],
 ])('a check that fails at %s is drawn accordingly', (_, signals, exit, isFailure) => {
   const events = withExitCauses([
     event(1, 'registered'),

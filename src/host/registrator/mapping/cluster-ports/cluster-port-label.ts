@@ -18,7 +18,6 @@ export interface ClusterPortLabel extends Pick<Variable, 'source'> {
   };
 }
 
-/** Version 0.4.0 takes the suffix for an unknown protocol, and so opens no port. */
 const privateSuffix = /\/private$/i;
 
 interface ClusterPortEntry {
