@@ -89,7 +89,7 @@ test('validate prints the warnings of a start, and doctor shows a skipped file w
     () => warnings.every((warning) => started.log.includes(warning)),
   );
 
-  // Earlier versions of doctor fail for every unknown code in `problems`.
+  // The doctor of another version fails for every unknown code in `problems`.
   const advisories = [{ code: 'config_file_skipped', subject: skipped }];
   expect((await started.get('/v1/agent/problems')).json).toMatchObject({ problems: [], advisories });
   const doctor = await cli(['doctor', '-metadata=never', '-format=json', `-http-addr=127.0.0.1:${started.ports.http}`]);

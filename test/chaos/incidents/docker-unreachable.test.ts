@@ -28,7 +28,6 @@ incidentTest(
     engine.run({ name: 'api', image: 'acme/api:1', ports: { 80: 8081 } });
     await incident.expectProblem(server, 'docker_unreachable');
     await incident.expectAlert(server, 'PortolanDockerUnreachable');
-    await incident.expectAlert(server, 'PortolanEngineLost');
     await incident.expectAddresses(server, 'web', [server.address]);
 
     await engine.listen();

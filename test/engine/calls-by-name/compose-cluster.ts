@@ -21,7 +21,7 @@ const callMsMax = 10_500;
 
 type HostKind = Pick<MachineOptions, 'dockerdArgs' | 'hasSystemDocker' | 'beforeDocker'>;
 
-/** The machine gets its own copy of ufw's configuration. The rules are those of the tutorial of version 0.2.0. */
+/** The machine gets its own copy of ufw's configuration. */
 const ufw = `
   if [ ! -e /run/ufw-started ]; then
     touch /run/ufw-started

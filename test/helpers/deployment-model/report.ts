@@ -24,7 +24,7 @@ export function inputSections(
   if (reportVersion >= 5) facts.push(...task.map((word, index) => `${index === 0 ? 'task' : 'task-word'} ${word}`));
   return [
     section('version', [String(reportVersion)]),
-    ...(reportVersion >= 4 ? [section('workstation', facts)] : []),
+    section('workstation', facts),
     section('project', [JSON.stringify(resolvePaths(file, workstation.directory))]),
     section('project-with-relative-paths', [JSON.stringify(file)]),
     section('home', [homeDirectory]),

@@ -97,7 +97,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     await waitUntil('the alert', async () => (await query('ALERTS{alertname="PortolanCheckCritical"}')).length > 0);
     // The alert on event loop delay is ignored, because the delay depends on the load of the test machine.
     // The test waits, because one slow scrape makes the alert for a stopped agent pending until the next scrape.
-    const others = 'ALERTS{alertname!~"PortolanCheckCritical|PortolanEventLoopDelayHigh|PortolanLate"}';
+    const others = 'ALERTS{alertname!~"PortolanCheckCritical|PortolanEventLoopDelayHigh"}';
     await waitUntil('no other alert', async () => (await query(others)).length === 0);
   });
 

@@ -64,7 +64,7 @@ describe.each(shells)('with %s', (_name, shell) => {
     expect(stderr).toBe('');
     return stdout
       .trim()
-      .replace(/\S+portolan\.mjs/, 'PROGRAM')
+      .replace(/\S+portolan\.cjs/, 'PROGRAM')
       .split(' ');
   }
 

@@ -36,7 +36,7 @@ function clusterScriptNames(): Readonly<Record<string, readonly string[]>> {
 export async function currentInterface(): Promise<string[]> {
   const [, [routes]] = Object.entries(sourceAndManualNames).find(([name]) => name.startsWith('HTTP routes'))!;
   const parameters = await parametersOf(routes);
-  // The scripts of earlier releases run the internal commands.
+  // The script of the previous release runs the internal commands.
   const allCommands = [...commands, ...internalCommands];
   const entries = {
     alert: captures(textOf(['deploy/alerts.yaml']), /^ +- alert: (\w+)/gm),

@@ -31,7 +31,7 @@ const stepTimeoutMs = 120_000;
 /** The pause between two polls, in ms. The steps take seconds, so faster polling would only use CPU time. */
 const pollMs = 250;
 /** The alert on event loop delay is ignored, because the delay depends on the load of the test machine. */
-const ignoredAlerts = ['PortolanEventLoopDelayHigh', 'PortolanLate'];
+const ignoredAlerts = ['PortolanEventLoopDelayHigh'];
 
 export interface IncidentOptions extends Pick<ClusterOptions, 'config' | 'serverConfig'> {
   /** The token of the operator and of Prometheus, if ACLs are enabled. */

@@ -26,8 +26,6 @@ export type Services = Record<'web' | 'worker' | 'app' | 'reports' | 'db', Servi
 export interface Project {
   readonly name: string;
   readonly hookAddress: string;
-  /** Version 0.5.0 refuses them, so it gets named volumes and read-only mounts. */
-  readonly hasWritablePaths: boolean;
 }
 
 /** Keys that replace those of a service in the Compose file. */
@@ -66,7 +64,7 @@ export const imageOf = ({ image, tag }: Service): string => [image, tag].filter(
 
 const shellCommand = (script: string): string[] => ['sh', '-c', script.replaceAll('$', () => '$$')];
 
-function definitionOf({ hookAddress, hasWritablePaths }: Project, name: string, service: Service): object {
+function definitionOf({ hookAddress }: Project, name: string, service: Service): object {
   const { image, tag, source, file, isFileWritable, data, dependsOn, hooks = [], failureAction } = service;
   const record = (hook: string): string[] =>
     shellCommand(`wget -Y off -q http://${hookAddress}/${name}/${hook}-of-${codeVersion} 2>/dev/null || true`);
@@ -80,8 +78,8 @@ function definitionOf({ hookAddress, hasWritablePaths }: Project, name: string, 
     labels: { SERVICE_CHECK_TCP: 'true', SERVICE_CHECK_INTERVAL: '1s' },
     environment: { SETTING: `\${${name}_variable}` },
     volumes: [
-      ...(file ? [`./${name}/config:/config${isFileWritable && hasWritablePaths ? '' : ':ro'}`] : []),
-      ...(data ? [`${hasWritablePaths ? `./${data}` : name}:/data`] : []),
+      ...(file ? [`./${name}/config:/config${isFileWritable ? '' : ':ro'}`] : []),
+      ...(data ? [`./${data}:/data`] : []),
     ],
     depends_on: dependsOn && [dependsOn],
     deploy: failureAction && { update_config: { failure_action: failureAction } },
@@ -95,12 +93,10 @@ export function writeCheckout(directory: string, project: Project, services: Ser
     writeFileSync(join(directory, path), text);
   };
   const definitions: Record<string, object> = {};
-  const volumes: Record<string, object> = {};
   let variables = '';
   for (const [name, service] of Object.entries(services)) {
     definitions[name] = { ...definitionOf(project, name, service), ...overrides[name] };
     variables += `${name}_tag=${service.tag ?? ''}\n${name}_variable='${service.variable ?? ''}'\n`;
-    if (service.data && !project.hasWritablePaths) volumes[name] = {};
     if (service.file) write(`${name}/config/file`, service.file);
     if (!service.source) continue;
     write(`${name}/source/Dockerfile`, dockerfile);
@@ -111,5 +107,5 @@ export function writeCheckout(directory: string, project: Project, services: Ser
   write('uploads/.gitkeep', '');
   write('.env', variables);
   const block = { hosts: services.db.hosts.join(', ') };
-  write('compose.yaml', JSON.stringify({ name: project.name, 'x-portolan': block, services: definitions, volumes }));
+  write('compose.yaml', JSON.stringify({ name: project.name, 'x-portolan': block, services: definitions }));
 }

@@ -12,9 +12,6 @@ export interface ClusterOptions {
   readonly login: string;
 }
 
-/** Version 0.5.0 has neither `--strict` nor the options for images, and refuses writable relative paths. */
-export const predatesStrictMode = ({ image }: Release): boolean => image === 'portolan:0.5.0';
-
 export class ClusterSide {
   readonly #options: ClusterOptions;
   #lastOutput = '';
@@ -31,7 +28,7 @@ export class ClusterSide {
       git -c user.name=Test -c user.email=test@example.org commit -q --allow-empty -m Change`);
     const clone = ['umask 077', `other=$(mktemp -d ${directory}-XXXXXX)`, 'git clone -q . "$other"', 'cd "$other"'];
     const variables = `${isLoggedOut ? '' : login} COMPOSE_PROGRESS=quiet PORTOLAN_DRAIN_WAIT=0 PORTOLAN_IMAGE=${release.image}`;
-    const flags = predatesStrictMode(release) ? [] : ['--strict', ...options];
+    const flags = ['--strict', ...options];
     const result = await resultOf(
       (script) => workstation.type(script),
       [

@@ -7,7 +7,7 @@ import type { Machine } from '../../production/machine.ts';
 import type { Registry } from '../registry.ts';
 import type { TwoHosts } from '../two-hosts.ts';
 import { imageOf, initialServices, type Project, type Service, type Services } from './application.ts';
-import { ClusterSide, predatesStrictMode } from './cluster-side.ts';
+import { ClusterSide } from './cluster-side.ts';
 import type { Deployment } from './deployment.ts';
 import type { HookLog } from './hook-log.ts';
 import { type Instance, observe } from './observation.ts';
@@ -41,7 +41,7 @@ export class Comparison {
   constructor(fixture: Fixture, name: string, [front, back]: readonly Machine[]) {
     const { cluster, release, plainHost, registry, hookLog } = fixture;
     this.#fixture = fixture;
-    this.#project = { name, hookAddress: hookLog.address, hasWritablePaths: !predatesStrictMode(release) };
+    this.#project = { name, hookAddress: hookLog.address };
     const shared = { project: this.#project, login: registry.login };
     this.#plain = new PlainSide({ ...shared, host: plainHost, directory: cluster.createDirectory(`${name}-plain`) });
     const { workstation } = cluster;
@@ -131,7 +131,7 @@ export class Comparison {
       const row = `row-${this.#deployments}`;
       await host.docker('exec', id, 'touch', `/data/${row}`);
       // The later rows are found beside the first one, so their location needs no test.
-      if (this.#deployments > 1 || host === this.#fixture.plainHost || !this.#project.hasWritablePaths) return;
+      if (this.#deployments > 1 || host === this.#fixture.plainHost) return;
       const root = await host.docker('info', '--format={{.DockerRootDir}}');
       const path = join(root, 'portolan-data', this.#project.name, data, row);
       expect.soft(existsSync(path), `whether ${path} exists`).toBe(true);

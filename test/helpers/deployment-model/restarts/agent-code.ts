@@ -1,5 +1,4 @@
 /** Loads the parts of a release's agent and CLI that decide whether a container is ready. */
-import { readdirSync } from 'node:fs';
 import type { DeployedContainers } from '../../../../src/agent/deployed/deployed-containers.ts';
 import type { Endings } from '../../../../src/agent/deployed/endings.ts';
 import type { ProcessLimits } from '../../../../src/agent/deployed/process-limits.ts';
@@ -15,31 +14,22 @@ export interface AgentCode {
   readonly SystemClock: typeof SystemClock;
   readonly createRegistrator: typeof createRegistrator;
   readonly registratorOptions: typeof registratorOptions;
-  readonly wait: Command;
-  /** Releases up to 0.6.0 have no verdicts. They lack this command, and the classes below are not loaded for them. */
-  readonly deploymentVerdict?: Command;
+  readonly deploymentVerdict: Command;
   readonly ContainerExits: typeof ContainerExits;
   readonly DeployedContainers: typeof DeployedContainers;
   readonly Endings: typeof Endings;
   readonly ProcessLimits: typeof ProcessLimits;
 }
 
-/** These are the ends of the paths, because the files have moved between releases. */
-const waitCommandFiles = ['commands/wait.ts', 'commands/services/wait.ts'];
-const commonFiles = ['api-client/index.ts', 'system-clock.ts', 'registrator/index.ts', ...waitCommandFiles];
-const verdictCommandFiles = ['commands/deployment-verdict.ts', 'commands/deployment/verdict.ts'];
-const verdictFiles = [
-  ...verdictCommandFiles,
-  'container-exits.ts',
-  'deployed-containers.ts',
-  'endings.ts',
-  'process-limits.ts',
+const files = [
+  'api-client/index.ts',
+  'platform/system-clock.ts',
+  'host/registrator/index.ts',
+  'cli/commands/deployment/verdict.ts',
+  'agent/deployed/container-exits.ts',
+  'agent/deployed/deployed-containers.ts',
+  'agent/deployed/endings.ts',
+  'agent/deployed/process-limits.ts',
 ];
 
-export function loadAgentCode(sources: string): Promise<AgentCode> {
-  const paths = readdirSync(sources, { recursive: true, encoding: 'utf8' });
-  const findPaths = (file: string): string[] => paths.filter((path) => `/${path}`.endsWith(`/${file}`));
-  const hasVerdicts = verdictCommandFiles.flatMap(findPaths).length > 0;
-  const files = hasVerdicts ? [...commonFiles, ...verdictFiles] : commonFiles;
-  return loadModules(sources, files.flatMap(findPaths));
-}
+export const loadAgentCode = (sources: string): Promise<AgentCode> => loadModules(sources, files);

@@ -48,7 +48,7 @@ export class RestartingHost {
   readonly #backend = new FakeBackend(this.clock);
   readonly #code: AgentCode;
   readonly #registrator: Registrator;
-  #deployed: DeployedContainers | undefined;
+  readonly #deployed: DeployedContainers;
   #id = '';
 
   static async create(code: AgentCode, container: ExitingContainer): Promise<RestartingHost> {
@@ -67,13 +67,11 @@ export class RestartingHost {
 
   private constructor(code: AgentCode) {
     const { clock } = this;
-    const exits =
-      code.deploymentVerdict &&
-      new code.ContainerExits(clock, {
-        servicesOf: () => [...this.#backend.services.values()].map(({ name }) => name),
-        stopSignalOf: () => undefined,
-        labelNamespace: 'portolan',
-      });
+    const exits = new code.ContainerExits(clock, {
+      servicesOf: () => [...this.#backend.services.values()].map(({ name }) => name),
+      stopSignalOf: () => undefined,
+      labelNamespace: 'portolan',
+    });
     this.#code = code;
     this.#registrator = code.createRegistrator({
       clock,
@@ -82,14 +80,13 @@ export class RestartingHost {
       random: new SeededRandom(1),
       engine: this.#engine,
       backend: this.#backend,
-      onEngineEvent: (event) => exits?.record(event),
+      onEngineEvent: (event) => exits.record(event),
       options: code.registratorOptions({
         hostname: 'host',
         hostAddress: () => ({ ipv4: hostAddress, source: '-advertise' }),
       }),
     });
     this.#registrator.start();
-    if (exits === undefined) return;
     this.#deployed = new code.DeployedContainers({
       list: async () => (await this.#registrator.explain(containerName)).containers,
       tracked: () => this.#registrator.trackedContainers(),
@@ -121,19 +118,18 @@ export class RestartingHost {
     };
   }
 
-  /** Runs `portolan wait` or `portolan deployment-verdict`. Only one host of a release can do so at a time. */
+  /** Runs `portolan deployment-verdict`. Only one host of a release can do so at a time. */
   async runCommand([name, ...argv]: readonly string[]): Promise<{ exitCode: number; output: string }> {
-    const { AgentClient, SystemClock, wait, deploymentVerdict } = this.#code;
+    const { AgentClient, SystemClock, deploymentVerdict } = this.#code;
     // The commands create their own client and clock. These classes belong to a private copy of the code.
     AgentClient.prototype.json = ((_method: string, path: string) => this.#respond(path)) as AgentClient['json'];
     SystemClock.prototype.monotonicMs = () => this.clock.monotonicMs();
     SystemClock.prototype.after = (delayMs, callback) => this.clock.after(delayMs, callback);
-    const command = [wait, deploymentVerdict].find((each) => each?.name === name);
-    if (command === undefined) throw new Error(`The model lacks the command ${name}.`);
+    if (name !== deploymentVerdict.name) throw new Error(`The model lacks the command ${name}.`);
     let output = '';
     const stream = { write: (data: string | Uint8Array) => (output += String(data)) };
     const io = { stdout: stream, stderr: stream, env: {}, isTTY: false } as Partial<CliIo> as CliIo;
-    const exitCode = await this.#finish(command.execute(argv, io, {} as CliDependencies));
+    const exitCode = await this.#finish(deploymentVerdict.execute(argv, io, {} as CliDependencies));
     return { exitCode, output };
   }
 
@@ -165,7 +161,7 @@ export class RestartingHost {
 
   async #explain(): Promise<readonly ContainerExplanation[]> {
     const { containers } = await this.#registrator.explain(containerName, { isFresh: true });
-    return this.#deployed?.withVerdicts(containers) ?? containers;
+    return this.#deployed.withVerdicts(containers);
   }
 
   #checks(): HealthCheck[] {

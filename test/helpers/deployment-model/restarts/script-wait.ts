@@ -17,14 +17,7 @@ export async function runWait(
   scriptDirectory: string,
   steps: readonly string[],
 ): Promise<boolean> {
-  const plannerRelease = (await host.observe()).verdict === undefined ? '6' : '7';
-  const shell = spawn('bash', [
-    join(import.meta.dirname, 'wait.sh'),
-    scriptDirectory,
-    plannerRelease,
-    containerName,
-    ...steps,
-  ]);
+  const shell = spawn('bash', [join(import.meta.dirname, 'wait.sh'), scriptDirectory, containerName, ...steps]);
   const errors = text(shell.stderr);
   const startMs = host.clock.monotonicMs();
   let status: string | undefined;

@@ -1,11 +1,12 @@
 # shellcheck shell=bash disable=SC1090,SC2034,SC2086,SC2329
 # Runs steps that wait with the functions of a release's script. script-wait.ts runs their commands and keeps the time.
-# Usage: wait.sh SCRIPT_DIRECTORY PLANNER_RELEASE CONTAINER STEP...
+# Usage: wait.sh SCRIPT_DIRECTORY CONTAINER STEP...
 
+# Only the script of 0.10.0 has legacy-waiting.sh, and needs planner_release and gives_verdicts.
 for part in steps waiting legacy-waiting; do
   [ ! -e "$1/application/$part.sh" ] || source "$1/application/$part.sh"
 done
-planner_release=$2 container=$3 host=host service=app command=deployment
+planner_release=7 container=$2 host=host service=app command=deployment
 # A shorter wait takes fewer processes, and still outlasts the stable time of a container.
 timeout_s=20 PORTOLAN_TIMEOUT=20
 scratch=$(mktemp -d)
@@ -29,7 +30,7 @@ agent() { request portolan "${@:3}"; }
 sleep() { request sleep "$1"; }
 stop_if_interrupted() { request sleep 0; }
 new_containers() { echo "$container"; }
-gives_verdicts() { [ "$planner_release" -ge 7 ]; }
+gives_verdicts() { :; }
 print_evidence() { :; }
 require_names() { :; }
 require_numbers() { :; }
@@ -37,5 +38,5 @@ say() { :; }
 
 # A failed wait ends its shell.
 status=0
-(for step in "${@:4}"; do step_$step; done) || status=$?
+(for step in "${@:3}"; do step_$step; done) || status=$?
 echo "end $status" >&8

@@ -4,9 +4,9 @@ import { inspectImage, inspectImageWithNames, section } from '../report.ts';
 import { CommandFailure } from '../world.ts';
 import type { Command, Steps } from './command.ts';
 
-/** Returns whether Compose has succeeded. The script of 0.5.0 leaves the policy to it. */
+/** Returns whether Compose has succeeded. */
 function pull(command: Command, host: string, service: string): boolean {
-  const result = command.composeOn(host).pull(service, command.script.reportVersion >= 4 ? 'always' : undefined);
+  const result = command.composeOn(host).pull(service, 'always');
   if (result === 'pulled') command.acquisitions.push({ kind: 'pull', host, image: imageOf(command.file, service) });
   return result !== 'failed';
 }

@@ -22,13 +22,12 @@ function presentDataIn(files: FileSystem, root: string, directory: string): read
 }
 
 export const pathSteps: Steps = {
-  describe_file({ world: { workstation }, script }, _host, index, path, _mebibytesMax, _entriesMax, ...omitted) {
+  describe_file({ world: { workstation } }, _host, index, path, _mebibytesMax, _entriesMax, ...omitted) {
     if (!workstation.files.exists(path))
       throw new CommandFailure(`the Compose file mounts ${path}, which does not exist`);
     const files = workstation.files.read(path, omitted);
     const digestFor = (readers: string): string => digestOf([readers, ...files]).slice(0, 32);
     const heading = `file ${index} ${digestFor('all')} ${bytesOf(files)}`;
-    if (script.reportVersion < 4) return section(heading);
     const state = workstation.gitStateOf(path, omitted);
     const variants = (state === 'tracked' ? ['all', 'group', 'user'] : ['all']).map(digestFor);
     return section(`${heading} ${state} ${variants.join(' ')}`);

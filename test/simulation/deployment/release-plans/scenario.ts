@@ -68,9 +68,7 @@ export function generateScenario(seed: number, release: Programs): Promise<Scena
 
 function buildScenario(seed: number, release: Programs): Scenario {
   const random = new FuzzRandom(seed);
-  // These options came with `run` and `--strict`.
-  const hasImageOptions = release.script.reportVersion >= 4;
-  const isStrict = random.chance(0.5) && hasImageOptions;
+  const isStrict = random.chance(0.5);
   const run = (world: World, options?: Options): Outcome => deploy(world, release, { isStrict, ...options });
   const history = random.pick(histories);
   let application = generateApplication(random);
@@ -89,7 +87,7 @@ function buildScenario(seed: number, release: Programs): Scenario {
   world.nowMs += random.pick(pausesMs);
   const mounts = world.hosts.flatMap(({ containers }) => containers.flatMap((each) => each.mounts));
   const hasData = mounts.some(({ isWritable }) => isWritable);
-  const isTask = random.chance(hasData ? 0.25 : 0.05) && hasImageOptions;
+  const isTask = random.chance(hasData ? 0.25 : 0.05);
   const change = chooseChange(random, mounts, isTask);
   // An event may have changed the service's nature.
   changes[change](world, contextOf(random, services, context.name), services);
@@ -103,7 +101,7 @@ function buildScenario(seed: number, release: Programs): Scenario {
   const options: Options = {
     isStrict,
     ...(task === undefined ? generateCommand(random, service) : generateRun(random, service, task)),
-    ...(hasImageOptions && random.chance(0.15) && random.pick(imageOptions)),
+    ...(random.chance(0.15) && random.pick(imageOptions)),
   };
   return { seed, history, change, world, services, options, task };
 }
