@@ -1,6 +1,7 @@
 /** Reads the last log lines of a container, within fixed limits on memory and on the data that is read. */
 import { stripVTControlCharacters } from 'node:util';
 import type { ContainerLogs, LogLine } from '../../base/interfaces/index.ts';
+import { demultiplexer } from './demultiplexer.ts';
 
 /**
  * The maximum number of bytes that are kept of one line. Docker splits a message and repeats its timestamp only after
@@ -12,8 +13,6 @@ export const keptBytesMax = 256 * 1024;
 /** The maximum number of bytes to read from the engine. The line count alone is no limit, because lines can be huge. */
 export const readBytesMax = 32 * 1024 * 1024;
 
-/** A frame starts with a header of 8 bytes: the stream number, three zeros and the length of the payload. */
-const headerBytes = 8;
 /** The stream numbers are 0 (stdin), 1 (stdout), 2 (stderr) and 3 (errors of the engine). */
 const streamNumberMax = 3;
 const stderrNumber = 2;
@@ -28,38 +27,17 @@ type StreamName = LogLine['stream'];
  */
 export async function readLogs(body: AsyncIterable<Buffer>, linesMax: number): Promise<ContainerLogs> {
   const lines = new LineCollector(linesMax);
+  const pushFrames = demultiplexer((bytes, number) => lines.push(number >= stderrNumber ? 'stderr' : 'stdout', bytes));
   let push: ((chunk: Buffer) => void) | undefined;
   let readBytes = 0;
   for await (const chunk of body) {
     if (chunk.length === 0) continue;
-    push ??= chunk[0]! <= streamNumberMax ? demultiplexer(lines) : (raw) => lines.push('stdout', raw);
+    push ??= chunk[0]! <= streamNumberMax ? pushFrames : (raw) => lines.push('stdout', raw);
     push(chunk);
     readBytes += chunk.length;
     if (readBytes > readBytesMax) return { ...lines.finish(), truncated: true };
   }
   return lines.finish();
-}
-
-/** Returns a function that passes the payloads of frames to `lines`. A frame may span any number of chunks. */
-function demultiplexer(lines: LineCollector): (chunk: Buffer) => void {
-  const header = Buffer.alloc(headerBytes);
-  let headerLength = 0;
-  let payloadLeft = 0;
-  return (chunk) => {
-    for (let at = 0; at < chunk.length;) {
-      if (payloadLeft > 0) {
-        const payload = chunk.subarray(at, at + payloadLeft);
-        lines.push(header[0]! >= stderrNumber ? 'stderr' : 'stdout', payload);
-        payloadLeft -= payload.length;
-        at += payload.length;
-        continue;
-      }
-      const copied = chunk.copy(header, headerLength, at);
-      headerLength = (headerLength + copied) % headerBytes;
-      at += copied;
-      if (headerLength === 0) payloadLeft = header.readUInt32BE(4);
-    }
-  };
 }
 
 /** Splits stdout and stderr into lines and keeps the newest lines. */
