@@ -96,13 +96,18 @@ export class EngineApi {
     return splitOutput(await this.#send('GET', `/containers/${container}/logs?stdout=1&stderr=1`)).all;
   }
 
+  /** Creates an exec without starting it, and returns its ID. */
+  async createExec(container: string, body: object): Promise<string> {
+    return (await this.#json<{ Id: string }>('POST', `/containers/${container}/exec`, body)).Id;
+  }
+
   /**
    * Runs a command in a container and returns its trimmed stdout. If the command fails, the error contains its stdout
    * and stderr.
    */
   async exec(container: string, command: readonly string[], env: readonly string[] = []): Promise<string> {
     const options = { Cmd: command, Env: env, AttachStdout: true, AttachStderr: true };
-    const { Id } = await this.#json<{ Id: string }>('POST', `/containers/${container}/exec`, options);
+    const Id = await this.createExec(container, options);
     const { stdout, all } = splitOutput(await this.#send('POST', `/exec/${Id}/start`, {}));
     const { ExitCode } = await this.#json<{ ExitCode: number | null }>('GET', `/exec/${Id}/json`);
     if (ExitCode !== 0) throw new Error(`${command.join(' ')} exited with code ${ExitCode} in ${container}\n${all}`);

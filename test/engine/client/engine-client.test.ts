@@ -123,9 +123,7 @@ describe.skipIf(skipped !== undefined)('with a real engine', () => {
     subscription.abort.abort(new Error('break'));
     await docker.docker('kill', gone);
     // Create 400 execs to overflow the engine's event buffer. Each creation emits an event without starting a process.
-    const path = `/containers/${noisy}/exec`;
-    const create = { method: 'POST', path, body: { Cmd: ['true'] }, success: [201] } as const;
-    for (let done = 0; done < 400; done++) await real.engine.request(create);
+    for (let done = 0; done < 400; done++) await docker.api.createExec(noisy, { Cmd: ['true'] });
     const again = subscribe(real, { since: cursor(last) });
     await again.open;
     const after = await real.engine.listContainers({ all: false });

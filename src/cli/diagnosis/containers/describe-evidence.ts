@@ -136,12 +136,7 @@ function describeLog(
   return [`${summary} ${heading}:`, ...entries.map(({ atMs, text }) => `  ${age(atMs).padStart(width)}  ${text}`)];
 }
 
-/** Keeps the first sentence of an engine's error, without its HTTP status. The advice in the rest concerns the agent. */
+/** Keeps the first sentence of an engine's error. The advice in the rest concerns the agent. */
 function describeReadError(message: string): string {
-  return asSentence(
-    message
-      .replace(/^\(HTTP code \d+\) [\w ]+ - /, '')
-      .split(/\. (?=[A-Z])/)[0]!
-      .trim(),
-  );
+  return asSentence(message.split(/\. (?=[A-Z])/)[0]!.trim());
 }

@@ -4,15 +4,13 @@ import { createServer, type IncomingMessage, type ServerResponse, type Server } 
 import { type AddressInfo, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import url from 'node:url';
 import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EngineError, type EngineEvent } from '../../../../src/base/interfaces/index.ts';
-import {
-  subscribeGraceMs,
-  DockerodeEngine,
-  engineRequestTimeoutMs,
-} from '../../../../src/platform/docker/dockerode-engine.ts';
+import { subscribeGraceMs, DockerodeEngine } from '../../../../src/platform/docker/dockerode-engine.ts';
+import { engineRequestTimeoutMs } from '../../../../src/platform/docker/engine-connection.ts';
 import { engineEndpoint } from '../../../../src/platform/docker/endpoint-resolution.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -151,6 +149,63 @@ describe('requests', () => {
     const running = engine().info(abort.signal);
     abort.abort(new Error('no longer wanted'));
     await expect(running).rejects.toThrow('no longer wanted');
+  });
+});
+
+describe('the requests on the wire', () => {
+  const { signal } = new AbortController();
+  const command = { argv: ['true'], timeoutMs: 1000, outputBytesMax: 100, skipsShellProbe: true };
+
+  test('a helper container has its configuration only in the body, and starts without a body', async () => {
+    const bodies: string[] = [];
+    handleRequest = (request, response) => {
+      if (request.method === 'GET') return json(response, request.url!.includes('/images/') ? 200 : 404, {});
+      void text(request).then((body) => {
+        // Docker refuses a start whose body has an unknown length.
+        bodies.push(request.headers['transfer-encoding'] ?? body);
+        response.end();
+      });
+    };
+    await engine().runHelper({ argv: ['probe'], hostConfig: {}, networks: ['a/b'], labels: {} }, signal);
+    const name = /\?name=([\w-]+)$/.exec(requests.find((request) => request.startsWith('POST'))!)![1]!;
+    expect(requests.filter((request) => !request.startsWith('GET'))).toEqual([
+      `POST /v1.41/containers/create?name=${name}`,
+      'POST /v1.41/networks/a%2Fb/connect',
+      `POST /v1.41/containers/${name}/attach?stream=true&stdout=true&stderr=true`,
+      `POST /v1.41/containers/${name}/start`,
+      `DELETE /v1.41/containers/${name}?force=true&v=true`,
+    ]);
+    const [creation, connection, , start] = bodies;
+    expect(JSON.parse(creation!)).toMatchObject({ Image: 'portolan', Entrypoint: ['probe'] });
+    expect([connection, start]).toEqual([JSON.stringify({ Container: name }), '']);
+  });
+
+  test.each<[string, (docker: DockerodeEngine, signal: AbortSignal) => Promise<unknown>]>([
+    ['/images/a%2Fb/json', (docker, signal) => docker.inspectImage('a/b', signal)],
+    ['/networks/a%2Fb', (docker, signal) => docker.inspectNetwork('a/b', signal)],
+    ['/networks', (docker, signal) => docker.listNetworks(signal)],
+    ['/containers/a%2Fb/stats?stream=false&one-shot=true', (docker, signal) => docker.readUsage('a/b', signal)],
+    ['/containers/a%2Fb/logs?stdout=1&stderr=1&timestamps=1&tail=5', (docker, signal) => docker.logs('a/b', 5, signal)],
+  ])('an abort closes the connection of GET %s', async (path, send) => {
+    const abort = new AbortController();
+    const closed = new Promise((resolve) => {
+      handleRequest = (request) => {
+        request.socket.once('close', resolve);
+        abort.abort(new Error('no longer needed'));
+      };
+    });
+    await expect(send(engine(), abort.signal)).rejects.toThrow('no longer needed');
+    await closed;
+    expect(requests.at(-1)).toBe(`GET /v1.41${path}`);
+  });
+
+  test('the error of a streamed request has only the message of the engine', async () => {
+    handleRequest = ({ url = '' }, response) =>
+      url.endsWith('/exec') ? json(response, 201, { Id: 'e1' }) : json(response, 500, { message: 'the disk is full' });
+    await expect(engine().logs('web', 5, signal)).rejects.toMatchObject({ message: 'the disk is full' });
+    await expect(engine().exec('web', command)).rejects.toMatchObject({
+      message: 'start exec failed for container web with status 500: body: the disk is full err: <nil>',
+    });
   });
 });
 

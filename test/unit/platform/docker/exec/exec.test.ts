@@ -2,10 +2,11 @@
 // real engine how it is killed.
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
-import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, type Mock, test, vi } from 'vitest';
 import { programOutput } from '../../../../../src/host/checks/output-limit.ts';
 import { EngineError, sleep } from '../../../../../src/base/interfaces/index.ts';
-import { type EngineRequest, type EngineTransport, ExecApi } from '../../../../../src/platform/docker/exec/exec-api.ts';
+import type { Client } from '../../../../../src/platform/docker/dockerode-client.ts';
+import { ExecApi, type ExecApiOptions } from '../../../../../src/platform/docker/exec/exec-api.ts';
 import { DockerExec } from '../../../../../src/platform/docker/exec/exec.ts';
 import { TreeKill } from '../../../../../src/platform/docker/exec/termination/tree-kill.ts';
 import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
@@ -29,6 +30,7 @@ let killTimesMs: number[];
 let log: ReturnType<typeof recordingLogger>;
 let counters: Map<string, number>;
 let exec: DockerExec;
+let inspectContainer: Mock<ExecApiOptions['inspectContainer']>;
 let inspected: Inspected;
 /** Whether a kill ends the command. */
 let isKillable: boolean;
@@ -64,28 +66,39 @@ beforeEach(() => {
     if (this.hasActed) inspected = exited;
     return [];
   });
-  const transport: EngineTransport = {
-    request: async ({ path, body }: EngineRequest) => {
-      requests.push(path);
-      if (path === '/exec/shell/json') return { Running: false, ExitCode: shellProbe.exitCode };
-      if (path === '/containers/web/json') return { Id: 'web', State: { Pid: 7, Running: true, Paused: isPaused } };
-      if (path.endsWith('/top')) return { Titles: ['PID', 'PPID', 'CMD'], Processes: listedProcesses };
-      if (!path.endsWith('/exec')) return inspected;
-      const { Cmd, Env } = body as { Cmd: string[]; Env: string[] };
-      if (Cmd.join(' ') === '/bin/sh -c exit') return { Id: 'shell' };
-      createdExecs.push(body);
-      expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}-1000ms$/);
-      return { Id: `exec${commands.push(Cmd)}` };
+  const client = {
+    getContainer: () => ({
+      top: async () => ({ Titles: ['PID', 'PPID', 'CMD'], Processes: listedProcesses }),
+      exec: async ({ abortSignal: _, ...body }: { abortSignal: AbortSignal; Cmd: string[]; Env: string[] }) => {
+        if (body.Cmd.join(' ') === '/bin/sh -c exit') return { id: 'shell' };
+        createdExecs.push(body);
+        expect(body.Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}-1000ms$/);
+        return { id: `exec${commands.push(body.Cmd)}` };
+      },
+    }),
+    getExec: (id: string) => ({
+      inspect: async () => (id === 'shell' ? { Running: false, ExitCode: shellProbe.exitCode } : inspected),
+      start: async () =>
+        id === 'shell'
+          ? new PassThrough().end(frame(1, shellProbe.output))
+          : streams[streams.push(new PassThrough()) - 1],
+    }),
+  } as unknown as Client;
+  const connection: ExecApiOptions['connection'] = {
+    send(request, _signal, call) {
+      requests.push(request);
+      return call(client, { abortSignal: new AbortController().signal });
     },
-    stream: async ({ path }) =>
-      path === '/exec/shell/start'
-        ? new PassThrough().end(frame(1, shellProbe.output))
-        : streams[streams.push(new PassThrough()) - 1]!,
   };
+  inspectContainer = vi.fn(async (id: string) => {
+    requests.push(`GET /containers/${id}/json`);
+    return { Id: id, State: { Pid: 7, Running: true, Paused: isPaused } };
+  });
   const metrics = recordingMetrics();
   counters = metrics.counters;
   exec = new DockerExec({
-    transport,
+    connection,
+    inspectContainer,
     clock,
     random: new SeededRandom(1),
     logger: log.logger,
@@ -119,7 +132,7 @@ describe('the timeout', () => {
       succeedAfter(60);
       await runLong();
     }
-    expect(requests).toEqual(['/containers/web/exec', '/exec/exec2/json']);
+    expect(requests).toEqual(['POST /containers/web/exec', 'POST /exec/exec2/start', 'GET /exec/exec2/json']);
   });
 
   test.each([950, 6950])('starts with a process that the engine starts after %i ms', async (delayMs) => {
@@ -261,7 +274,7 @@ test.each([
 });
 
 test('no command runs while the engine does not say whether there is a shell', async () => {
-  vi.spyOn(ExecApi.prototype, 'inspectContainer').mockRejectedValueOnce(new EngineError('no response', undefined));
+  inspectContainer.mockRejectedValueOnce(new EngineError('no response', undefined));
   expect(await runLong()).toMatchObject({
     isOutage: true,
     message: 'create exec failed for container web: no response',

@@ -60,8 +60,8 @@ function setUp() {
   const engine = { exec: vi.fn(async () => state.exec), inspectContainer: vi.fn(async () => state.container) };
   const processes = { openShell: async () => shells[shells.push(new FakeShell(replyTo)) - 1]! };
   const deps = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
-  const transport = { request: vi.fn(), stream: vi.fn() };
-  const { terminator } = new DockerExec({ ...deps, transport, metrics: recordingMetrics().metrics });
+  const unused = { connection: { send: vi.fn() }, inspectContainer: vi.fn() };
+  const { terminator } = new DockerExec({ ...deps, ...unused, metrics: recordingMetrics().metrics });
   const sweep = vi.spyOn(terminator, 'sweep').mockResolvedValue();
   const kill = vi.spyOn(terminator, 'kill').mockImplementation(async () => {
     shells.at(-1)!.print('@ exited 137\n@ ended 0\n');
