@@ -13,6 +13,7 @@ const programs = `
 curl() { echo stub; }
 docker() { [ "$1" != network ] || echo 172.17.0.1; }
 bash() { :; }
+mount() { [[ $* != *subset* ]] || [ ! -e old-kernel ]; }
 sleep() { (set +eu; . ./later); rm later; }
 systemctl() {
   case $* in
@@ -60,7 +61,7 @@ function setUp(): string {
 type Commands = Partial<Record<'before' | 'after' | 'later', string>>;
 
 function boot({ before = '', after = '', later }: Commands): string {
-  run([programs, before, script.replaceAll('/etc/', 'etc/'), after].join('\n'));
+  run([programs, before, script.replaceAll(/\/(?=etc\/|run\/portolan)/g, ''), after].join('\n'));
   if (later !== undefined) writeFileSync(join(root, 'later'), later);
   return setUp();
 }
@@ -142,4 +143,16 @@ describe.skipIf(process.platform !== 'linux')('ecs.config', () => {
     const { ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES: _, ...others } = defaults;
     expect(settingsOf(readFileSync(join(root, 'at-return'), 'utf8'))).toEqual(others);
   });
+});
+
+test.skipIf(process.platform !== 'linux').each([
+  ['', 'ro,subset=pid'],
+  ['touch old-kernel', 'ro'],
+])('after %j, /proc is mounted with the options %s at each boot', (before, options) => {
+  writeFileSync(join(root, 'etc/fstab'), 'UUID=1 / xfs defaults');
+  boot({ before });
+  setUp();
+  expect(readFileSync(join(root, 'etc/fstab'), 'utf8')).toBe(
+    `UUID=1 / xfs defaults\nproc run/portolan-proc proc ${options},nofail\n`,
+  );
 });
