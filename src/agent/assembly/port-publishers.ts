@@ -1,6 +1,6 @@
 /** Tells the checks from files and the API which container has published their target. */
 import { isLoopback } from '../../base/lib/index.ts';
-import { detectNetworkMode, isBehindNat } from '../../host/environment/index.ts';
+import { detectNetworkMode } from '../../host/environment/index.ts';
 import type { FindPublisher } from '../../host/checks/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
 import type { Addresses } from '../startup/addresses.ts';
@@ -9,7 +9,7 @@ import { bridgeNetworkOf } from './bridge-network.ts';
 /** Another host can use the same port number, so only the addresses that certainly lead to an engine's host count. */
 export function publisherLookup(addresses: Addresses, registrators: () => readonly Registrator[]): FindPublisher {
   const bridge = bridgeNetworkOf(addresses);
-  const sharesLoopback = !isBehindNat(detectNetworkMode(addresses.facts).mode);
+  const sharesLoopback = detectNetworkMode(addresses.facts).mode === 'host';
   const isThisHost = (host: string): boolean => {
     if (host === 'localhost' || isLoopback(host)) return sharesLoopback;
     const { ipv4, ipv6 } = addresses.hostAddress.current;

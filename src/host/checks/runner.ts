@@ -38,7 +38,7 @@ export interface CheckRunner {
    */
   readonly graceMs?: number;
   /**
-   * Whether a run always cleans up and settles by the check's timeout, and at once if `signal` aborts. Such a run gets
+   * Whether a run always cleans up and settles before its grace period ends, and at once if `signal` aborts. Such a run gets
    * the check's signal, which aborts only when the check is removed. Other runs get a signal that aborts at their end.
    */
   readonly endsByTimeout?: boolean;

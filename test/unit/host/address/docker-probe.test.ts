@@ -35,7 +35,11 @@ test('the facts describe the engine, the container and its networks', async () =
         Ports: { '8301/udp': [{ HostIp: '10.0.0.5', HostPort: '1' }] },
       },
     }),
-    info: async () => ({ ServerVersion: '19', OperatingSystem: 'Docker Desktop', Swarm: { NodeAddr: '10.99.0.10' } }),
+    info: async () => ({
+      ServerVersion: '19',
+      OperatingSystem: 'Docker Desktop (containerized)',
+      Swarm: { NodeAddr: '10.99.0.10' },
+    }),
     inspectNetwork: async (id) => ({ Driver: { 'id-of-shop': 'bridge', mesh: 'overlay' }[id] ?? 'unknown' }),
   };
   expect(await probe(engine)).toEqual(

@@ -292,11 +292,10 @@ test('a daemon that hangs delays only the first run, by 3 s, and gets only one r
   expect([request.mock.calls.length, runner.graceMs]).toEqual([1, 7000]);
 });
 
-test.each([
-  ['127.0.0.1', true],
-  ['172.17.0.2', false],
-])('if the container has the address %s, whether a run needs no signal of its own is %s', async (address, ends) => {
-  const runner = (await setUp({ containerAddress: address })).newRunner();
-  await runOnce(runner);
-  expect(runner.endsByTimeout).toBe(ends);
+test('a run that holds its connection ends as soon as the check is removed, so it needs no signal of its own', async () => {
+  const { newRunner, clock } = await setUp({ onConnection: () => undefined });
+  const [runner, removal] = [newRunner(), new AbortController()];
+  const running = runner.run(vi.fn(), removal.signal, () => queueMicrotask(() => removal.abort(new Error('removed'))));
+  await expect(running).rejects.toThrow('removed');
+  expect([runner.endsByTimeout, clock.pendingTimers]).toEqual([true, 0]);
 });
