@@ -8,6 +8,9 @@ import { targetRootsOf } from '../../platform/net/system-roots.ts';
 import {
   createRegistrator,
   EngineGauges,
+  ListenerWatches,
+  OpenedPorts,
+  type PortWaitResources,
   type HostPorts,
   ownershipOf,
   type RegistrationBackend,
@@ -102,7 +105,9 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     onRemoteExec: (event) => void remoteExec.handle(event),
   });
   const persistedTokens = new PersistedDefaultTokens(() => tokens.user);
+  const watches = new ListenerWatches(clock);
   const checks = createChecks({
+    watches,
     clock,
     random,
     logger,
@@ -202,7 +207,13 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const queryOptions = { pool: membership.lan, nodeName: config.nodeName, trustsMembers, clock };
   let clusterPortTable: ClusterPortTable;
   const hostPorts = { clusterPorts, host: context.host, table: () => clusterPortTable };
-  const registrators = createRegistrators(context, backend, hostPorts, { timeline, exits, restoredContainers });
+  const portWaits = { watches, opened: new OpenedPorts(files, logger) };
+  void context.host.registrations.scanned.then(() => portWaits.opened.forgetUnclaimed());
+  const registrators = createRegistrators(context, backend, hostPorts, portWaits, {
+    timeline,
+    exits,
+    restoredContainers,
+  });
   const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
   const deployed = assembleDeployedContainers(context, cluster, { registrators, lists, exits, state });
   const hostReporter = assembleHostReporter(context, cluster, {
@@ -241,6 +252,7 @@ function createRegistrators(
   context: AgentContext,
   backend: RegistrationBackend,
   hostPorts: HostPorts,
+  portWaits: PortWaitResources,
   { timeline, exits, restoredContainers }: Pick<LocalComponents, 'timeline' | 'exits' | 'restoredContainers'>,
 ): readonly Registrator[] {
   const { settings, clock, random, logger, metrics, engines } = context;
@@ -301,6 +313,7 @@ function createRegistrators(
         for (const additional of registrators.slice(1)) additional.reconcile();
       },
       ecsAgent,
+      portWaits,
       host: context.host,
       hostPorts: clusterPortAccess && hostPorts,
       earlierRegistrators: [...registrators],

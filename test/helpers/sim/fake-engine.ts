@@ -50,6 +50,8 @@ export interface FakeContainerSpec {
   readonly openStdin?: boolean;
   readonly stopSignal?: string;
   readonly pidsLimit?: number;
+  /** Further fields of `HostConfig`. */
+  readonly hostConfig?: ContainerInspect['HostConfig'];
   readonly restartPolicy?: { readonly Name: string; readonly MaximumRetryCount?: number };
   /** Removes the container when it exits (`--rm`). */
   readonly autoRemove?: boolean;
@@ -598,6 +600,7 @@ export class FakeEngine implements DockerEngine {
       HostConfig: {
         NetworkMode: mode,
         PortBindings: published,
+        ...spec.hostConfig,
         ...(spec.pidsLimit && { PidsLimit: spec.pidsLimit }),
         RestartPolicy: spec.restartPolicy ?? { Name: 'no', MaximumRetryCount: 0 },
       },

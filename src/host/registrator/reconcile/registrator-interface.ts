@@ -18,6 +18,7 @@ import type { ContainerExplanation, Explanation } from '../explain/explain.ts';
 import type { RegistratorOptions } from '../options/options.ts';
 import type { ConnectionStatus } from './connection-status.ts';
 import type { HostPorts } from './port-translations.ts';
+import type { PortWaitResources } from './port-wait/port-waits.ts';
 
 export interface RegistratorDeps {
   readonly engine: DockerEngine;
@@ -33,6 +34,8 @@ export interface RegistratorDeps {
   readonly host?: HostModel | undefined;
   /** Assigns cluster ports and lists the containers' ports for the agent's table. Only an agent with virtual addresses has it. */
   readonly hostPorts?: HostPorts | undefined;
+  /** Without it, no service waits for its port. Only an agent has it. */
+  readonly portWaits?: PortWaitResources | undefined;
   /** The registrators of the agent's engines that precede this one in the configuration. */
   readonly earlierRegistrators?: readonly Registrator[];
   /** Called for each engine event as it arrives. */

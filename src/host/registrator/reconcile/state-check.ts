@@ -6,7 +6,7 @@
  * deregistering the check, which `portolan drain -undo` does. This works with every agent and needs no other route.
  */
 import { commandLine } from '../../../base/lib/index.ts';
-import { type HealthCheck, type NodeService, restoredCheckPrefix } from '../../../base/model/index.ts';
+import { type HealthCheck, type NodeService, portWaitCheckId, restoredCheckPrefix } from '../../../base/model/index.ts';
 import type { CatalogInstance, RegisteredService } from '../backend-interface.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';
@@ -39,7 +39,7 @@ export function hasHealthCheck({ id, checks }: Pick<RegisteredService, 'id' | 'c
   const isRemark = (checkId: string): boolean =>
     isStateCheckId(checkId, id) ||
     checkId === managedCheckId.labels(id) ||
-    checkId.startsWith(managedCheckId.note(id, '')) ||
+    (checkId.startsWith(managedCheckId.note(id, '')) && checkId !== portWaitCheckId(id)) ||
     checkId === restoredCheckPrefix + id;
   return [...checks].some(([checkId, { type }]) => type !== 'alias' && !isRemark(checkId));
 }

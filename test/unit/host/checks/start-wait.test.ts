@@ -171,7 +171,7 @@ test('neither a reload nor the end of a pause ends the wait, and a removed check
 test('a check from a file waits too', async () => {
   const { clock, ports, runs, add } = setUp();
   add('file', { container: undefined, firstRun: { reason: 'defined', delayMs: 0 } });
-  clock.after(1000, () => ports.push(80));
+  clock.after(1100, () => ports.push(80));
   await clock.advance(2000);
   expect(runs).toEqual([1250]);
 });
@@ -228,11 +228,13 @@ test('the limit also applies if the engine does not respond', async () => {
   expect(runs).toEqual([3000]);
 });
 
-test('the sockets are read at the times of the quick retries', async () => {
+test('the sockets are read with growing pauses until the limit', async () => {
   const { clock, reads, add } = setUp();
   add('a');
   await clock.advance(20_000);
-  expect(reads).toEqual([0, 250, 1250, 3250, 7250]);
+  expect(reads.map(Math.floor)).toEqual([
+    0, 250, 500, 750, 1000, 1250, 1562, 1953, 2441, 3051, 3814, 4768, 5960, 7450, 9313,
+  ]);
 });
 
 test('the wait opens no connection, which would end a server that accepts only one', async () => {

@@ -3,6 +3,7 @@ import type { ServiceDefinition } from '../../../../base/model/index.ts';
 import type { ValueOrigin } from '../../container/value-origin.ts';
 import type { ManagedCheck } from '../checks/checks.ts';
 import type { Decision } from '../decisions.ts';
+import type { AwaitedPort } from './awaited-port.ts';
 import type { Translation } from './translation.ts';
 
 export interface DesiredService {
@@ -29,6 +30,8 @@ export interface DesiredService {
   readonly hasOwnAddress: boolean;
   /** Set if the agent's table can translate the service straight to its container. */
   readonly translation?: Translation;
+  /** Set if the service enters DNS only when its container listens. */
+  readonly awaited?: AwaitedPort;
   /** Set if the registered port belongs to Swarm's routing mesh. */
   readonly isRoutingMesh?: true;
 }

@@ -1,0 +1,55 @@
+/** Adds the critical check of the wait for a port to the services of a mapping. The functions are pure. */
+import { portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../base/model/index.ts';
+import { managedCheckTtlMs } from '../../mapping/checks/checks.ts';
+import { labelSetting } from '../../mapping/decisions.ts';
+import type { DesiredService } from '../../mapping/definition/desired-service.ts';
+import { withDigest } from '../../mapping/ownership-metadata.ts';
+
+export interface ClosedPort {
+  readonly port: number;
+  readonly state: PortWaitState;
+  /** The loopback address on which the container listens instead. */
+  readonly loopback: string | undefined;
+}
+
+/**
+ * An alias gets the check of its main service too, so that its readers know what the closed port means.
+ * @param closed The closed ports by service ID.
+ */
+export function withWaitChecks(
+  services: readonly DesiredService[],
+  closed: ReadonlyMap<string, ClosedPort>,
+): readonly DesiredService[] {
+  return services.map((service) => {
+    const port = closed.get(service.definition.checks?.[0]?.aliasService ?? service.id);
+    return port === undefined ? service : withWaitCheck(service, port);
+  });
+}
+
+function withWaitCheck(service: DesiredService, closed: ClosedPort): DesiredService {
+  const id = portWaitCheckId(service.id);
+  const { checks = [] } = service.definition;
+  if (checks.some((check) => check.id === id)) return service;
+  const [status, output] = ['critical', describe(closed)] as const;
+  const managed = [...service.managed, { checkId: id, status, output }];
+  const check = { id, name: portWaitNames[closed.state], ttlMs: managedCheckTtlMs, status };
+  const set = [labelSetting(`SERVICE_${closed.port}_CHECK_TCP`, 'false', 'lists the service without a listener')];
+  return {
+    ...service,
+    definition: withDigest(
+      { ...service.definition, checks: [...checks, check] },
+      new Set(managed.map(({ checkId }) => checkId)),
+    ),
+    managed,
+    decisions: [
+      ...service.decisions.filter(({ what }) => what !== 'check'),
+      { what: `check ${id}`, value: status, because: output, set },
+    ],
+  };
+}
+
+function describe({ port, state, loopback }: ClosedPort): string {
+  if (loopback !== undefined)
+    return `the container listens on port ${port} only at ${loopback}, which callers cannot reach; listen on 0.0.0.0 instead`;
+  return `nothing in the container listens on port ${port}${state === 'starting' ? ' yet' : ''}`;
+}

@@ -1,0 +1,339 @@
+// A TCP service without a network check enters DNS when its port listens. The cases run the whole path on a virtual clock.
+import { describe, expect, test } from 'vitest';
+import { portWaitOf } from '../../../../../src/base/model/index.ts';
+import { agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
+
+const open = ['0.0.0.0:80'];
+const healthcheck = { Test: ['CMD', 'true'] };
+const twoPorts = { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] };
+
+async function setUp(options = {}) {
+  /** The IDs of the services that have had the check at any moment. */
+  const withheld = new Set();
+  const host = await agentOnHost(options, undefined, (event) => {
+    if ('check' in event && portWaitOf(event.check) !== undefined) withheld.add(event.check.ServiceID);
+  });
+  const reads = [];
+  const commands = [];
+  const exec = { durationMs: 0 };
+  host.engine.onExec = (_id, { argv }) => {
+    (argv[0] === 'grep' ? reads : commands).push(host.clock.monotonicMs());
+    return argv[0] === 'grep' ? exec : {};
+  };
+  const start = (listeners, spec = {}) => {
+    const id = host.run(8080, spec);
+    host.listeners.set(id, listeners);
+    return id;
+  };
+  const checks = () => [...host.state.checks.values()].map(({ check }) => check);
+  const states = () => checks().flatMap((check) => portWaitOf(check) ?? []);
+  return { host, withheld, reads, commands, exec, start, checks, states };
+}
+
+describe('a new container', () => {
+  test('is absent until it listens, and then has no check and causes no further read', async () => {
+    const { host, reads, start, checks } = await setUp();
+    const id = start([]);
+    for (let i = 0; i < 100; i++) expect(await host.portsAfter(20)).toEqual([]);
+    expect(checks()).toMatchObject([{ Status: 'critical', Output: 'nothing in the container listens on port 80 yet' }]);
+
+    host.listeners.set(id, open);
+    expect(await host.portsAfter(600)).toEqual([8080]);
+    expect(checks()).toEqual([]);
+
+    reads.length = 0;
+    host.listeners.set(id, []);
+    expect(await host.portsAfter(3_600_000)).toEqual([8080]);
+    expect(reads).toEqual([]);
+  });
+
+  test.each([[open], [['[::]:80']], [['172.17.0.2:80']]])(
+    'that listens on %j never has the check',
+    async (listeners) => {
+      const { host, withheld, reads, start } = await setUp();
+      start(listeners);
+      expect(await host.portsAfter()).toEqual([8080]);
+      expect([withheld.size, reads.length]).toEqual([0, 1]);
+    },
+  );
+
+  test.each([['127.0.0.1:80'], ['[::1]:80'], ['0.0.0.0:80/udp'], ['0.0.0.0:8080']])(
+    'with only the listener %s stays absent, even with a passing HEALTHCHECK',
+    async (listener) => {
+      const { host, start, states } = await setUp();
+      host.engine.setHealth(start([listener], { healthcheck }), 'healthy');
+      expect(await host.portsAfter(59_000)).toEqual([]);
+      expect(states()).toEqual(['starting']);
+      expect(await host.portsAfter(2000)).toEqual([]);
+      expect(states()).toEqual(['failing']);
+    },
+  );
+
+  test('is read with pauses that grow to a minute', async () => {
+    const { host, reads, start } = await setUp();
+    start([]);
+    await host.clock.advance(1_800_000);
+    const pauses = reads.slice(1).map((atMs, index) => Math.round((atMs - reads[index]) / 10) * 10);
+    expect(pauses).toEqual(pauses.toSorted((a, b) => a - b));
+    expect([pauses[0], pauses.at(-1)]).toEqual([250, 60_000]);
+  });
+
+  test('is read at once when its HEALTHCHECK passes', async () => {
+    const { host, start } = await setUp();
+    const id = start([], { healthcheck });
+    await host.clock.advance(600_000);
+    host.listeners.set(id, open);
+    host.engine.setHealth(id, 'healthy');
+    expect(await host.portsAfter(50)).toEqual([8080]);
+  });
+
+  test.each(['always', 'never'])('waits again after a restart with deregister = %s', async (kind) => {
+    const { host, start } = await setUp({ deregister: { kind } });
+    const id = start(open);
+    expect(await host.portsAfter()).toEqual([8080]);
+    host.listeners.set(id, []);
+    host.engine.restart(id);
+    expect(await host.portsAfter()).toEqual([]);
+    host.listeners.set(id, open);
+    expect(await host.portsAfter(300)).toEqual([8080]);
+  });
+
+  test('that exits before it listens is no longer read, and its kept service says why', async () => {
+    const { host, reads, start, checks } = await setUp({ deregister: { kind: 'never' } });
+    const id = start([]);
+    await host.clock.advance(1000);
+    host.engine.die(id, 1);
+    await host.clock.advance(10);
+    reads.length = 0;
+    expect(await host.portsAfter(600_000)).toEqual([]);
+    expect(reads).toEqual([]);
+    expect(checks().map(({ Output }) => Output)).toContain('the container has exited: exit code 1');
+  });
+
+  test('keeps its alias absent too', async () => {
+    const { host, start, checks } = await setUp();
+    const id = start([], { labels: { SERVICE_NAME: 'main', SERVICE_ALIAS: 'web' } });
+    expect(await host.portsAfter(1000)).toEqual([]);
+    host.listeners.set(id, open);
+    expect(await host.portsAfter(300)).toEqual([8080]);
+    expect(checks().map(({ Type }) => Type)).toEqual(['alias']);
+  });
+});
+
+describe('there is no wait', () => {
+  test.each([
+    ['with SERVICE_CHECK_TCP=false', { labels: { SERVICE_CHECK_TCP: 'false' } }, {}],
+    ['with SERVICE_80_CHECK_TCP=false', { labels: { SERVICE_80_CHECK_TCP: 'false' } }, {}],
+    ['with wait_for_port = false', {}, { waitForPort: false }],
+    ['for the address of another machine', { labels: { SERVICE_IP: '192.0.2.99' } }, {}],
+    ['for a UDP port', { published: { '80/udp': [{ HostPort: '8080' }] } }, {}],
+    ['with NET_ADMIN', { hostConfig: { CapAdd: ['NET_ADMIN'] } }, {}],
+    ['in a privileged container', { hostConfig: { Privileged: true } }, {}],
+    ['in a sandbox', { hostConfig: { Runtime: 'runsc' } }, {}],
+    ['near a limit', { pidsLimit: 4 }, {}],
+  ])('%s', async (_title, spec, options) => {
+    const { host, withheld, reads, start } = await setUp(options);
+    start([], spec);
+    expect(await host.portsAfter()).toEqual([8080]);
+    await host.clock.advance(120_000);
+    expect([withheld.size, reads.length]).toEqual([0, 0]);
+  });
+
+  test('if the image cannot print its table', async () => {
+    const { host, withheld } = await setUp();
+    host.run(8080);
+    expect(await host.portsAfter()).toEqual([8080]);
+    expect(withheld.size).toBe(0);
+  });
+
+  test.each([[false], [true]])('once a sidecar with NET_ADMIN has joined (removed: %s)', async (isRemoved) => {
+    const { host, start } = await setUp();
+    const id = start(['0.0.0.0:15001']);
+    expect(await host.portsAfter(300_000)).toEqual([]);
+    const hostConfig = { CapAdd: ['NET_ADMIN'] };
+    const sidecar = host.engine.run({
+      name: 'rules',
+      networkMode: `container:${id}`,
+      hostConfig,
+      autoRemove: isRemoved,
+    });
+    await host.clock.advance(10);
+    host.engine.die(sidecar);
+    expect(await host.portsAfter()).toEqual([8080]);
+    await host.restartRegistrator();
+    expect(await host.portsAfter(300_000)).toEqual([8080]);
+  });
+
+  test('after several reads have failed, until one succeeds', async () => {
+    const { host, exec, start } = await setUp();
+    start([]);
+    await host.clock.advance(1000);
+    exec.durationMs = 60_000;
+    expect(await host.portsAfter(10_000)).toEqual([]);
+    expect(await host.portsAfter(15_000)).toEqual([8080]);
+    exec.durationMs = 0;
+    expect(await host.portsAfter(15_000)).toEqual([]);
+  });
+});
+
+test.each([
+  ['an outage of the engine', ({ engine }) => engine.down(), ({ engine }) => engine.up()],
+  ['a pause', ({ engine }, id) => engine.pause(id), ({ engine }, id) => engine.unpause(id)],
+])('a closed port stays absent during and after %s', async (_title, begin, end) => {
+  const { host, start } = await setUp();
+  const id = start([]);
+  await host.clock.advance(1000);
+  begin(host, id);
+  expect(await host.portsAfter(900_000)).toEqual([]);
+  end(host, id);
+  for (let i = 0; i < 100; i++) expect(await host.portsAfter(i < 50 ? 2 : 1000)).toEqual([]);
+  host.listeners.set(id, open);
+  expect(await host.portsAfter(61_000)).toEqual([8080]);
+});
+
+describe('a closed port is unused', () => {
+  const labels = { SERVICE_NAME: '', SERVICE_ID: '', SERVICE_80_NAME: 'web' };
+
+  test.each([
+    ['beside a working one', open, { published: twoPorts, labels }],
+    [
+      'beside one with a network check',
+      open,
+      { published: twoPorts, labels: { ...labels, SERVICE_80_CHECK_TCP: 'false' } },
+    ],
+    [
+      'beside a UDP port',
+      ['0.0.0.0:80/udp'],
+      { published: { '80/tcp': twoPorts['80/tcp'], '80/udp': twoPorts['80/tcp'] } },
+    ],
+  ])('%s', async (_title, listeners, spec) => {
+    const { host, start, states } = await setUp();
+    start(listeners, spec);
+    await host.clock.advance(10);
+    expect(states()).toEqual(['unused']);
+    await host.clock.advance(600_000);
+    expect(states()).toEqual(['unused']);
+  });
+
+  test.each([
+    ['with -P', { published: { '80/tcp': [{ HostPort: '' }] }, hostConfig: { PublishAllPorts: true } }],
+    ['on the host network', { exposed: ['80/tcp'], networkMode: 'host' }],
+  ])('if only the image exposes it, %s', async (_title, spec) => {
+    const { host, states } = await setUp();
+    const id = host.engine.run({ name: 'client', image: 'web', ...spec });
+    host.listeners.set(id, []);
+    expect(await host.portsAfter(120_000)).toEqual([]);
+    expect(states()).toEqual(['unused']);
+    host.listeners.set(id, open);
+    expect(await host.portsAfter(60_000)).toHaveLength(1);
+  });
+});
+
+describe('at a start of the agent', () => {
+  test('a port that has listened is not read again', async () => {
+    const { host, withheld, reads, start } = await setUp();
+    const id = start(open);
+    await host.clock.advance(10);
+    await host.restartRegistrator(() => host.listeners.set(id, []));
+    expect(await host.portsAfter(120_000)).toEqual([8080]);
+    expect([withheld.size, reads.length]).toEqual([0, 1]);
+  });
+
+  test.each([
+    ['a listening container', 0, 0],
+    ['a slow table', 2500, 0],
+    ['a table that never arrives', 60_000, 0],
+    ['a listener that closes for a moment', 0, 100],
+  ])('the first wait never withholds %s', async (_title, durationMs, closedMs) => {
+    for (const isRegistered of [true, false]) {
+      const { host, withheld, exec, start } = await setUp({ waitForPort: false });
+      const id = start(closedMs > 0 ? [] : open);
+      await host.clock.advance(100);
+      exec.durationMs = durationMs;
+      if (!isRegistered) await host.registrator.stop('deregister-all');
+      await host.restartRegistrator(undefined, { waitForPort: true });
+      host.clock.after(closedMs, () => host.listeners.set(id, open));
+      expect(await host.portsAfter(120_000)).toEqual([8080]);
+      expect(withheld.size).toBe(0);
+    }
+  });
+
+  test('a closed port that was listed leaves DNS', async () => {
+    const { host, start } = await setUp({ waitForPort: false });
+    start([]);
+    expect(await host.portsAfter()).toEqual([8080]);
+    await host.restartRegistrator(undefined, { waitForPort: true });
+    expect(await host.portsAfter(300)).toEqual([]);
+  });
+
+  test.each([[true], [false]])('a closed port never appears (registered: %s)', async (isRegistered) => {
+    const { host, start } = await setUp();
+    const id = start([]);
+    await host.clock.advance(120_000);
+    if (!isRegistered) await host.registrator.stop('deregister-all');
+    await host.restartRegistrator();
+    for (let i = 0; i < 300; i++) expect(await host.portsAfter(2)).toEqual([]);
+    host.listeners.set(id, open);
+    expect(await host.portsAfter(300)).toEqual([8080]);
+  });
+
+  test('a container that has restarted meanwhile is read again', async () => {
+    const { host, start } = await setUp();
+    const id = start(open);
+    await host.clock.advance(100);
+    await host.restartRegistrator(() => {
+      host.listeners.set(id, []);
+      host.engine.restart(id);
+    });
+    expect(await host.portsAfter(300)).toEqual([]);
+  });
+
+  test('turning the wait off removes the check', async () => {
+    const { host, start } = await setUp();
+    start([]);
+    expect(await host.portsAfter(1000)).toEqual([]);
+    await host.restartRegistrator(undefined, { waitForPort: false });
+    expect(await host.portsAfter()).toEqual([8080]);
+  });
+
+  test.each(['{"a":', '[]', '{"a":{"ports":1}}'])('the damaged file %s only causes another read', async (text) => {
+    const { host, withheld, reads, start } = await setUp();
+    start(open);
+    await host.clock.advance(100);
+    await host.restartRegistrator(() => host.files.files.set('opened-ports.json', text));
+    expect(await host.portsAfter(1000)).toEqual([8080]);
+    expect([withheld.size, reads.length]).toEqual([0, 2]);
+  });
+});
+
+describe('the first run of a command', () => {
+  const labels = { SERVICE_CHECK_DOCKER: 'ping' };
+
+  test('has no limit while its service waits, and causes no read of its own', async () => {
+    const [plain, { host, commands, reads, start }] = [await setUp(), await setUp()];
+    const [plainId, id] = [plain.start([]), start([], { labels })];
+    for (const each of [plain.host, host]) await each.clock.advance(100_000);
+    expect(commands).toEqual([]);
+    plain.host.listeners.set(plainId, open);
+    host.listeners.set(id, open);
+    for (const each of [plain.host, host]) expect(await each.portsAfter(30_000)).toEqual([8080]);
+    expect(reads).toHaveLength(plain.reads.length);
+  });
+
+  test.each([
+    ['its service does not wait', { labels: { ...labels, SERVICE_CHECK_TCP: 'false' } }],
+    [
+      'one of its services does not wait',
+      { published: twoPorts, labels: { ...labels, SERVICE_ID: '', SERVICE_81_CHECK_TCP: 'false' } },
+    ],
+    ['the port may be redirected', { labels, hostConfig: { CapAdd: ['NET_ADMIN'] } }],
+    ['the container is too close to a limit for a read', { labels, pidsLimit: 4 }],
+  ])('comes after ten seconds if %s', async (_title, spec) => {
+    const { host, commands, start } = await setUp();
+    start([], spec);
+    await host.clock.advance(9900);
+    expect(commands).toEqual([]);
+    await host.clock.advance(200);
+    expect(commands).toHaveLength(1);
+  });
+});
