@@ -1,4 +1,7 @@
-/** Decodes the terminal input for the keys that `top` uses. */
+/**
+ * Decodes the terminal input for the keys that `top` uses. `readline.emitKeypressEvents` would delay Esc by 0.5 s, and
+ * combine it with a key that follows within that time.
+ */
 
 /** Maps escape sequences and control characters to key names. */
 const sequences: Readonly<Record<string, string>> = {
