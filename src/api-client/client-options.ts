@@ -6,7 +6,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
-import { decodeText } from '../base/codec/index.ts';
+import { decodePem, decodeText } from '../base/codec/index.ts';
 import { goErrnoText, messageOf, trimTrailing } from '../base/lib/index.ts';
 import { listCaFiles } from './ca-directory.ts';
 
@@ -88,7 +88,7 @@ export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags 
     boolEnv(env, 'HTTP_SSL') ?? false,
   );
   const tokenFile = pick(flags.tokenFile, 'HTTP_TOKEN_FILE');
-  const fileToken = tokenFile === undefined ? '' : readTextOrThrow('token file', tokenFile).trim();
+  const fileToken = tokenFile === undefined ? '' : readTextOrThrow('token file', tokenFile, decodeText).trim();
   const token = fileToken || (pick(flags.token, 'HTTP_TOKEN')?.trim() ?? '');
   if (invalidTokenCharacter.test(token)) {
     const source = fileToken === '' ? '-token or CONSUL_HTTP_TOKEN' : tokenFile;
@@ -167,18 +167,18 @@ function readTls(
     );
   }
   let ca: string[] | undefined;
-  if (caFile !== undefined) ca = [readTextOrThrow('CA file', caFile)];
-  else if (caPath !== undefined) ca = listCaFiles(caPath).map((path) => readTextOrThrow('CA file', path));
+  if (caFile !== undefined) ca = [readTextOrThrow('CA file', caFile, decodePem)];
+  else if (caPath !== undefined) ca = listCaFiles(caPath).map((path) => readTextOrThrow('CA file', path, decodePem));
   return {
     ca,
-    cert: certFile === undefined ? undefined : readTextOrThrow('client cert', certFile),
-    key: keyFile === undefined ? undefined : readTextOrThrow('client key', keyFile),
+    cert: certFile === undefined ? undefined : readTextOrThrow('client cert', certFile, decodePem),
+    key: keyFile === undefined ? undefined : readTextOrThrow('client key', keyFile, decodePem),
     serverName,
     verify,
   };
 }
 
-function readTextOrThrow(description: string, path: string): string {
+function readTextOrThrow(description: string, path: string, decode: typeof decodeText): string {
   // The errors below quote the path, so they would print a private key that was given in place of a path.
   if (path.includes('PRIVATE KEY-----')) {
     throw new Error(`Error loading ${description}: expected the path of a file, but got a private key`);
@@ -190,7 +190,7 @@ function readTextOrThrow(description: string, path: string): string {
     throw new Error(`Error loading ${description}: ${goFileError('open', path, error)}`, { cause: error });
   }
   try {
-    return decodeText(bytes);
+    return decode(bytes);
   } catch (error) {
     throw new Error(`Error loading ${description}: ${path}: ${messageOf(error)}`, { cause: error });
   }

@@ -45,7 +45,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   const unconfirmedMarkerPath = markerPathOf(path);
   const configuredKey = encrypt === '' ? undefined : decodeGoBase64(encrypt);
   const stored = await files?.read(path);
-  let isUnconfirmed = stored !== undefined && (await files?.read(unconfirmedMarkerPath)) !== undefined;
+  let isUnconfirmed = stored !== undefined && (await hasMarker(files, path));
 
   // Writes run one at a time. Otherwise an earlier write could finish last and replace the newer keys.
   let lastWrite: Promise<void> = Promise.resolve();
@@ -104,6 +104,11 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   }
 }
 
+/** Only the existence of the marker file matters, so its content may be damaged. */
+async function hasMarker(files: KeyringOptions['files'], keyringPath: string): Promise<boolean> {
+  return (await files?.read(markerPathOf(keyringPath), { lenient: true })) !== undefined;
+}
+
 /**
  * Returns whether the other gossip pool (LAN or WAN) has already used one of these keys to reach a member. A server
  * starts both pools with the same key. If the key works in either pool, a changed `encrypt` setting must not replace
@@ -112,7 +117,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
 async function isConfirmedByOtherPool(keyring: Keyring, { pool, files }: KeyringOptions): Promise<boolean> {
   const path = keyringPaths[pool === 'lan' ? 'wan' : 'lan'];
   const stored = await files?.read(path);
-  if (stored === undefined || (await files?.read(markerPathOf(path))) !== undefined) return false;
+  if (stored === undefined || (await hasMarker(files, path))) return false;
   try {
     return parseKeyringFile(stored).some((key) => keyring.has(key));
   } catch {

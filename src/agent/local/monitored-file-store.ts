@@ -37,8 +37,8 @@ export class MonitoredFileStore implements FileStore {
     this.#options = options;
   }
 
-  read(path: string): Promise<string | undefined> {
-    return this.#options.files.read(path);
+  read(path: string, options?: { readonly lenient: boolean }): Promise<string | undefined> {
+    return this.#options.files.read(path, options);
   }
 
   list(directory: string): Promise<readonly string[]> {

@@ -233,7 +233,11 @@ function watchDefinition(raw: RawWatch, path: string, problems: Conversions, war
     key: raw.key ?? '',
     prefix: raw.prefix ?? '',
     service: raw.service ?? '',
-    tags: Array.isArray(tag) ? tag.map(String) : typeof tag === 'string' ? [tag] : [],
+    tags: Array.isArray(tag)
+      ? tag.map(String)
+      : typeof tag === 'string' || typeof tag === 'number'
+        ? [String(tag)]
+        : [],
     passingOnly: raw.passingonly ?? false,
     state: raw.state ?? '',
     name: raw.name ?? '',

@@ -3,8 +3,11 @@
  * `/` as the separator.
  */
 export interface FileStore {
-  /** The file's text, or undefined when there is none. */
-  read(path: string): Promise<string | undefined>;
+  /**
+   * Returns the file's text, or undefined when there is none. A file that is not UTF-8 is an error, because an operator
+   * has edited it or it is damaged. With `lenient`, invalid bytes become U+FFFD instead.
+   */
+  read(path: string, options?: { readonly lenient: boolean }): Promise<string | undefined>;
   /**
    * Replaces the file atomically, so a crash or failure leaves either the old or the new text. With `sync`, the new
    * text is durable when the promise resolves. Parent directories are created with mode 0700, and the file has mode

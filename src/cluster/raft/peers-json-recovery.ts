@@ -115,7 +115,7 @@ async function readFile(disk: Disk, path: string): Promise<Uint8Array> {
 }
 
 /**
- * Parses the content of `peers.json`. The text encoding of bytes is detected automatically.
+ * Parses the content of `peers.json`.
  * @throws ConfigurationError if the content is not a valid list of servers.
  */
 export function parsePeers(content: Uint8Array | string): Configuration {

@@ -131,12 +131,17 @@ test('an empty or truncated PORTOLAN_CLUSTER_SECRET stops the agent, and the err
   );
 });
 
-test('a secret is accepted after an editor has wrapped it and saved it as UTF-16', () => {
+test('a secret is accepted after an editor has wrapped it and added a byte-order mark', () => {
   const wrapped = read('secrets/server.secret').replaceAll(/.{76}/g, '$&\r\n');
-  writeFileSync(join(directory, 'edited.secret'), `\uFEFF${wrapped}`, 'utf16le');
+  writeFileSync(join(directory, 'edited.secret'), `\uFEFF${wrapped}`);
   expect(portolan('cluster export edited.secret exported').status).toBe(0);
   expect(read('exported/ca.pem')).toBe(read('secrets/ca.pem'));
   expect(portolan('validate exported').stdout).toBe('Configuration is valid!\n');
+});
+
+test('a secret in UTF-16 is refused with the name of its file', () => {
+  writeFileSync(join(directory, 'wide.secret'), read('secrets/server.secret'), 'utf16le');
+  expect(portolan('cluster export wide.secret wide').stderr).toContain('wide.secret: the text is not UTF-8');
 });
 
 test('validate includes the cluster secret, as the agent does', () => {

@@ -1,4 +1,4 @@
-// Tests data directory files that operators edit, in the encodings that editors and shells produce.
+// Tests data directory files that operators edit, in the forms that editors and shells produce.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -22,7 +22,7 @@ const save = (name: string, bytes: Uint8Array): void => {
 
 describe.each<readonly [string, (text: string) => Buffer]>([
   ['a byte-order mark', (text) => Buffer.from(`\ufeff${text}`)],
-  ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+  ['CR line endings', (text) => Buffer.from(text.replaceAll('\n', '\r'))],
   ['Windows line endings', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
   ['trailing whitespace', (text) => Buffer.from(`${text} \t\n\n`)],
 ])('files with %s', (_, encode) => {
@@ -57,4 +57,18 @@ describe.each<readonly [string, (text: string) => Buffer]>([
     const text = '[\n  { "id": "a", "address": "10.0.0.1:8300", "non_voter": false }\n]\n';
     expect(parsePeers(encode(text)).Servers).toMatchObject([{ ID: 'a', Address: '10.0.0.1:8300' }]);
   });
+});
+
+test('a file in UTF-16 is refused with its name', async () => {
+  save('node-id', Buffer.from('3f00f006-566c-4792-b069-e4bbece6c267', 'utf16le'));
+  await expect(resolveNodeId('', await openDataDirectory(root), new SeededRandom(1), undefined)).rejects.toThrow(
+    `${join(root, 'node-id')}: the text is not UTF-8`,
+  );
+  expect(() => parsePeers(Buffer.from('\ufeff[]', 'utf16le'))).toThrow('the text is not UTF-8');
+});
+
+test('a gossip snapshot that a crash has cut off within a character can be read', async () => {
+  save('serf/local.snapshot', Buffer.from('alive: a 10.0.0.1:8301\nalive: \xc3\0\0', 'latin1'));
+  const files = await openDataDirectory(root);
+  expect(await files.read('serf/local.snapshot', { lenient: true })).toMatch(/^alive: a 10\.0\.0\.1:8301\n/);
 });

@@ -34,7 +34,7 @@ const written: FakeResponse = { status: 200, text: 'true' };
 describe('encodings', () => {
   const encodings: readonly (readonly [string, (text: string) => Buffer])[] = [
     ['a byte-order mark', (text) => Buffer.from(`\ufeff${text}`)],
-    ['UTF-16, as written by Windows shell redirection', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+    ['CR line endings', (text) => Buffer.from(text.replaceAll('\n', '\r'))],
     ['Windows line endings', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
   ];
 
@@ -70,11 +70,26 @@ describe('encodings', () => {
     expect(requests[0]?.headers['x-consul-token']).toBe('secret');
   });
 
-  test('invalid UTF-8 is rejected with the file name and position', async () => {
-    const path = file('latin1.hcl', Buffer.from('key "bär" { policy = "read" }', 'latin1'));
-    expect(await run(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({
-      exit: 1,
-      stderr: expect.stringContaining(`latin1.hcl: the text is not UTF-8: line 1, column 7`) as string,
+  describe.each([
+    ['Latin-1', Buffer.from('"bär"', 'latin1')],
+    ['UTF-16', Buffer.from('\ufeff"a"', 'utf16le')],
+    ['UTF-16 without a byte-order mark', Buffer.from('"a"', 'utf16le')],
+  ])('a file in %s', (_, bytes) => {
+    test.each([
+      'acl policy create -name=a -rules=@FILE',
+      'config write FILE',
+      'kv import @FILE',
+      'kv get -token-file=FILE a',
+      'intention create -file FILE',
+      'connect ca set-config -config-file=FILE',
+      'services register FILE',
+      'validate FILE',
+    ])('is refused with its name by %s', async (words) => {
+      const path = file('input.json', bytes);
+      expect(await run(words.split(' ').map((word) => word.replace('FILE', path)))).toMatchObject({
+        exit: 1,
+        stderr: expect.stringContaining(`${path}: the text is not UTF-8. Save it as UTF-8`) as string,
+      });
     });
   });
 });

@@ -143,12 +143,12 @@ class Decoder {
     }
     switch (spec) {
       case 'any':
-        return this.#freeform(value);
+        return this.#freeform(this.#withSpelling(container, key));
       case 'freeform':
         return this.#map(container, key, path, (map, name) => this.#freeform(map[name]));
       case 'freeforms':
         return this.#list(container, key, path, (list, index, at) =>
-          this.#map(list, index, at, (map, name) => this.#freeform(map[name])),
+          this.#map(list, index, at, (map, name) => this.#freeform(this.#withSpelling(map, name))),
         );
       case 'strings':
         return this.#list(container, key, path, (list, index, at) => this.#entry('string', list, index, at));
@@ -191,8 +191,9 @@ class Decoder {
     const value = container[key];
     if (spec === 'string' && typeof value === 'string') return value;
     if (spec === 'bool' && typeof value === 'boolean') return value;
-    if (spec === 'float' && typeof value === 'number') return value;
-    if (spec === 'int' && typeof value === 'number') return Math.trunc(value);
+    const isNumber = typeof value === 'number' || typeof value === 'bigint';
+    if (spec === 'float' && isNumber) return Number(value);
+    if (spec === 'int' && isNumber) return Math.trunc(Number(value));
     if (this.#options.format === 'yaml') {
       // A YAML scalar is interpreted according to the schema type: 1.20 is the string "1.20" for a string key, and
       // `yes` is true for a boolean key.
@@ -258,6 +259,22 @@ class Decoder {
   /** Decodes a free-form value, which has no schema. */
   #freeform(value: unknown): unknown {
     return this.#options.format === 'hcl' ? unwrapBlocks(value) : plain(value);
+  }
+
+  /**
+   * Replaces each YAML number that would lose its spelling, such as 1.10, with its text. The decoders of config entries
+   * and watches convert it according to the field's type. A `config` block has no types, so its numbers stay.
+   */
+  #withSpelling(container: Container, key: string | number): unknown {
+    const value = container[key];
+    if (this.#options.format !== 'yaml' || String(key).toLowerCase() === 'config') return value;
+    if (Array.isArray(value)) return value.map((_, index) => this.#withSpelling(value as unknown as Container, index));
+    if (isObject(value)) {
+      return Object.fromEntries(Object.keys(value).map((name) => [name, this.#withSpelling(value, name)]));
+    }
+    if (typeof value !== 'number' && typeof value !== 'bigint') return value;
+    const written = this.#options.positions.sourceText(container, key);
+    return written === undefined || (typeof value === 'number' && written === String(value)) ? value : written;
   }
 
   #expected(

@@ -1,5 +1,5 @@
 /** The `acl auth-method` commands manage the identity providers that are trusted for logins. */
-import { formatGoDurationMs } from '../../../base/codec/index.ts';
+import { decodePem, formatGoDurationMs } from '../../../base/codec/index.ts';
 import { messageOf } from '../../../base/lib/index.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../../command.ts';
 import { wantsJson } from '../../shared-flags.ts';
@@ -121,7 +121,7 @@ async function kubernetesConfig(io: CliIo, values: ContentValues): Promise<Reado
   const certificate = String(values['kubernetes-ca-cert'] ?? '');
   return {
     Host: String(values['kubernetes-host'] ?? ''),
-    CACert: certificate === '' ? '' : await loadText("Invalid '-kubernetes-ca-cert' value", certificate, io),
+    CACert: certificate === '' ? '' : await loadText("Invalid '-kubernetes-ca-cert' value", certificate, io, decodePem),
     ServiceAccountJWT: String(values['kubernetes-service-account-jwt'] ?? ''),
   };
 }

@@ -1,3 +1,4 @@
+import { decodeUtf8 } from '../../../base/codec/index.ts';
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { VirtualAddressesView } from '../../../base/model/index.ts';
 import { CliError, command } from '../../command.ts';
@@ -52,7 +53,7 @@ export const deploymentPlan = command({
       return 0;
     }
     const { formatStep, ReportError, ...planners } = await import('../../../deployment/index.ts');
-    const report = await loadText('Error reading the report', '-', io);
+    const report = await loadText('Error reading the report', '-', io, decodeUtf8);
     if (values.build === true && values['no-build'] === true)
       throw new CliError('--build and --no-build exclude each other');
     // The user has given the script --format and --pull, so their errors name them with two dashes.

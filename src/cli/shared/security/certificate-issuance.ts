@@ -1,12 +1,11 @@
 /** Creates the CA and the agent certificates of the `tls` and `cluster` commands. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { messageOf } from '../../../base/lib/index.ts';
-import { goFileError } from '../../../api-client/index.ts';
-import { makeCertificate, requireSigningKey } from '../../../base/codec/index.ts';
+import { decodePem, makeCertificate, requireSigningKey } from '../../../base/codec/index.ts';
 import { SystemClock } from '../../../platform/system-clock.ts';
 import { SystemRandom } from '../../../platform/system-random.ts';
 import { CliError } from '../../command.ts';
+import { readTextFile } from '../../input.ts';
 
 const dayMs = 24 * 3600 * 1000;
 /**
@@ -118,9 +117,9 @@ function parseSigningKey(pem: string, path: string): KeyObject {
 
 function read(what: string, path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readTextFile(path, decodePem);
   } catch (error) {
-    throw new CliError(`Error reading ${what}: ${goFileError('open', path, error)}`, { cause: error });
+    throw new CliError(`Error reading ${what}: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,11 +1,12 @@
 /** Reads and writes the directory that `portolan cluster init` creates. No file in it is ever overwritten. */
-import { lstatSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { resolveClientOptions } from '../../../api-client/index.ts';
 import type { ClusterSecret } from '../../../base/config/index.ts';
 import { adminTokenFile } from '../../../base/model/index.ts';
 import { readClusterSecretFile } from '../../../platform/fs/cluster-secret-file.ts';
 import { CliError, orCliError } from '../../command.ts';
+import { readTextFile } from '../../input.ts';
 import { createFileDurably } from '../data/durable-file.ts';
 import { describeWriteError } from '../data/write-error.ts';
 
@@ -79,6 +80,6 @@ export function adminHeaders(
   const path = join(directory, clusterFiles.adminToken);
   return orCliError(() => {
     const { token } = resolveClientOptions(env, { token: flags.token, tokenFile: flags['token-file'] });
-    return token !== '' || !isTaken(path) ? {} : { 'X-Consul-Token': readFileSync(path, 'utf8').trim() };
+    return token !== '' || !isTaken(path) ? {} : { 'X-Consul-Token': readTextFile(path).trim() };
   });
 }

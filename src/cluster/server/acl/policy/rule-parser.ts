@@ -83,7 +83,7 @@ function* parseSubmittedText(text: string, positions?: SourcePositions): Generat
 
 /**
  * Parses stored rules, which a Consul server may have written. Like Consul, it ignores text after the closing brace of
- * JSON and uses the last value of a repeated key. The generator yields after each rule.
+ * JSON, uses the last value of a repeated key, and ends a comment only at LF. The generator yields after each rule.
  * @throws CallError
  */
 export function* parseStoredRulesSliced(text: string, syntax: number): Generator<void, PolicyRules> {
@@ -135,10 +135,11 @@ function nameRule(
   return { ...rule, intentions };
 }
 
-function* parseText(text: string, ignoreTrailingText: boolean, positions?: SourcePositions): Generator<void, Fields> {
+function* parseText(text: string, isStored: boolean, positions?: SourcePositions): Generator<void, Fields> {
   try {
     return (yield* parseHclOrJsonSliced(text, {
-      ignoresTrailingText: () => ignoreTrailingText,
+      ignoresTrailingText: () => isStored,
+      allowsCarriageReturnInComment: isStored,
       ...(positions && { positions }),
     })) as Fields;
   } catch (error) {

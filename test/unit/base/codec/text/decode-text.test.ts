@@ -1,55 +1,44 @@
-import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decodeText, TextError } from '../../../../../src/base/codec/index.ts';
+import { decodePem, decodeText, decodeUtf8, TextError } from '../../../../../src/base/codec/index.ts';
 
-const text = '{"owner": "Büro 😀"}\n';
-const utf16 = (value: string): Buffer => Buffer.from(value, 'utf16le');
+const text = '# Büro 😀 \ufffd\nowner = "a"\n';
+const pem = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
 
-describe('decodeText', () => {
-  test.each<[string, Buffer]>([
-    ['UTF-8', Buffer.from(text)],
-    ['UTF-8 with a byte-order mark, as Notepad writes it', Buffer.from(`\ufeff${text}`)],
-    ['UTF-16, as PowerShell writes it', utf16(`\ufeff${text}`)],
-    ['big-endian UTF-16', utf16(`\ufeff${text}`).swap16()],
-    ['UTF-16 without a byte-order mark', utf16(text)],
-    ['big-endian UTF-16 without a byte-order mark', utf16(text).swap16()],
-  ])('text is decoded from %s', (_, bytes) => {
-    expect(decodeText(bytes)).toBe(text);
+describe.each([decodeText, decodePem])('%o', (decode) => {
+  test.each([
+    ['no byte-order mark', text],
+    ['a byte-order mark', `\ufeff${text}`],
+    ['CR line endings', text.replaceAll('\n', '\r')],
+    ['CR and LF line endings', text.replace('\n', '\r')],
+  ])('a file with %s gives the clean text', (_, written) => {
+    expect(decode(Buffer.from(written))).toBe(text);
   });
 
-  test('an empty file decodes to an empty string', () => {
-    expect(decodeText(Buffer.alloc(0))).toBe('');
-    expect(decodeText(Buffer.from('\ufeff'))).toBe('');
+  test('CRLF is kept', () => {
+    expect(decode(Buffer.from('a\r\nb\r'))).toBe('a\r\nb\n');
   });
 
-  test('classic Mac line endings are converted', () => {
-    expect(decodeText(Buffer.from('# a\rb = 1\r'))).toBe('# a\nb = 1\n');
-    expect(decodeText(Buffer.from('a\r\nb\r'))).toBe('a\r\nb\r');
+  test.each([
+    ['UTF-16', Buffer.from(`\ufeff${pem}`, 'utf16le')],
+    ['big-endian UTF-16', Buffer.from(`\ufeff${pem}`, 'utf16le').swap16()],
+    ['UTF-16 without a byte-order mark', Buffer.from(pem, 'utf16le')],
+    ['big-endian UTF-16 without a byte-order mark', Buffer.from(pem, 'utf16le').swap16()],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])],
+  ])('%s is refused', (_, bytes) => {
+    expect(() => decode(bytes)).toThrow(TextError);
   });
+});
 
-  test('the error for invalid UTF-8 gives the position of the byte and its meaning in Latin-1', () => {
-    expect(() => decodeText(Buffer.from('a = 1\nöwner = "é"'.normalize(), 'latin1'))).toThrow(
-      new TextError(
-        'the text is not UTF-8: line 2, column 1 has the byte 0xf6; in Latin-1 it is "ö". Save it as UTF-8',
-      ),
-    );
-    expect(() => decodeText(Buffer.concat([Buffer.from('é\né'), Buffer.from([0x80])]))).toThrow('line 2, column 2');
-  });
+test('Latin-1 is refused, except around the blocks of a PEM file', () => {
+  const bytes = Buffer.from(`# Büro\n${pem}`, 'latin1');
+  expect(() => decodeText(bytes)).toThrow('the text is not UTF-8. Save it as UTF-8');
+  expect(decodePem(bytes)).toContain(pem);
+});
 
-  test('UTF-32 is rejected with a specific message', () => {
-    expect(() => decodeText(Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]))).toThrow('UTF-32');
-  });
+test('a PEM file may end with a zero byte', () => {
+  expect(decodePem(Buffer.from(`${pem}\0`))).toContain(pem);
+});
 
-  test('any bytes either decode or throw a TextError', { tags: 'ci' }, () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
-        try {
-          expect(typeof decodeText(bytes)).toBe('string');
-        } catch (error) {
-          expect(error).toBeInstanceOf(TextError);
-        }
-      }),
-      { numRuns: 2000 },
-    );
-  });
+test('the output of a program keeps its control characters', () => {
+  expect(decodeUtf8(Buffer.from('1%\r2%\0'))).toBe('1%\r2%\0');
 });

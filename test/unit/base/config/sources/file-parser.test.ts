@@ -80,19 +80,15 @@ describe('a long YAML list', () => {
   const list = (change: Readonly<Record<number, string>>, letter = 's'): string =>
     `services:\n${numbers.map((i) => `  # number ${i}\n  - name: ${letter}${i}\n    ${change[i] ?? `port: ${i}`}\n`).join('')}`;
 
-  test(
-    'incremental parsing of a long YAML list keeps all elements, the surrounding keys and aliases between elements',
-    { tags: 'ci' },
-    () => {
-      const first = list({ 2: 'meta: &two {a: b}', 250: 'meta: *two', 251: 'meta: *all' });
-      const config = read('a.yaml', `node_meta: &all {team: web}\n${first}ui: true\n---\n${list({}, 't')}`);
-      expect(names(config)).toEqual(['s', 't'].flatMap((letter) => numbers.map((i) => `${letter}${i}`)));
-      expect(config.services[250]?.meta).toEqual({ a: 'b' });
-      expect(config.services[251]?.meta).toEqual({ team: 'web' });
-      expect(config.services[252]?.port).toBe(252);
-      expect(config.ui.enabled).toBe(true);
-    },
-  );
+  test('a long YAML list keeps all elements, the surrounding keys and aliases between elements', { tags: 'ci' }, () => {
+    const first = list({ 2: 'meta: &two {a: b}', 250: 'meta: *two', 251: 'meta: *all' });
+    const config = read('a.yaml', `node_meta: &all {team: web}\n${first}ui: true\n---\n${list({}, 't')}`);
+    expect(names(config)).toEqual(['s', 't'].flatMap((letter) => numbers.map((i) => `${letter}${i}`)));
+    expect(config.services[250]?.meta).toEqual({ a: 'b' });
+    expect(config.services[251]?.meta).toEqual({ team: 'web' });
+    expect(config.services[252]?.port).toBe(252);
+    expect(config.ui.enabled).toBe(true);
+  });
 
   test.each([
     ['port: [', 'line 333'],
@@ -100,16 +96,65 @@ describe('a long YAML list', () => {
     ['port: 1\n    port: 2', 'Map keys must be unique (line 332, column 5)'],
     ['prot: 1', 'invalid config key services[109].prot'],
     ['port: 1\n   id: x', '(line 332, column'],
-  ])(
-    'incremental parsing of a long YAML list reports errors at the correct position: %s',
-    { tags: 'ci' },
-    (entry, position) => {
-      expect(problemOf('a.yaml', list({ 109: entry }))).toContain(position);
-    },
-  );
+  ])('a long YAML list reports errors at the correct position: %s', { tags: 'ci' }, (entry, position) => {
+    expect(problemOf('a.yaml', list({ 109: entry }))).toContain(position);
+  });
 });
 
 describe('hand-written YAML', () => {
+  const specialSpace = 'the special space U+00A0: replace it with a regular space, or put the value in quotes';
+
+  test('a number keeps its spelling in a string setting, also through an alias or a merge key', () => {
+    const written = ['1.10', '010', '1e3', '0x10', '18446744073709551615'];
+    const text = `node_meta: &meta {a: &version 1.10, 010: 010}
+service: {name: web, tags: [${written.join(', ')}, *version], meta: {<<: *meta, b: 1e3}}`;
+    expect(read('a.yaml', text).services[0]).toMatchObject({
+      tags: [...written, '1.10'],
+      meta: { a: '1.10', '010': '010', b: '1e3' },
+    });
+  });
+
+  test('a number keeps its spelling in the tag of a watch and in a config entry', () => {
+    const watch = (tag: string): string => `- {type: service, service: a, args: [x], tag: ${tag}}\n`;
+    const entry = '{kind: proxy-defaults, name: global, meta: {v: 1.10}, config: {ratio: 1.10}}';
+    const text = `watches:\n${['1.10', '[010, a]', '2'].map(watch).join('')}config_entries: {bootstrap: [${entry}]}`;
+    const { watches, server } = read('a.yaml', text);
+    expect(watches.map(({ tags }) => tags)).toEqual([['1.10'], ['010', 'a'], ['2']]);
+    expect(server.configEntries[0]?.entry).toMatchObject({ meta: { v: '1.10' }, config: { ratio: 1.1 } });
+  });
+
+  test('a 64-bit integer in a value without a schema is exact, as in JSON', () => {
+    const text =
+      '{"service": {"name": "a", "port": 1, "kind": "connect-proxy", ' +
+      '"proxy": {"destination_service_name": "b", "config": {"id": 9007199254740993}}}, ' +
+      '"limits": {"kv_max_value_size": 9223372036854775807}}';
+    expect(read('a.yaml', text).services[0]?.proxy?.Config).toEqual({ id: 9_007_199_254_740_993n });
+    expect(read('a.yaml', text)).toEqual(read('a.json', text));
+  });
+
+  test('an alias keeps its target when the name of the anchor is used again', () => {
+    const text = 'services:\n- {name: &n a}\n- &b {name: b, tags: [*n]}\n- {name: &n c}\n- {<<: *b, name: d}';
+    expect(read('a.yaml', text).services[3]?.tags).toEqual(['a']);
+  });
+
+  test('typographic characters are kept where they cannot be syntax', () => {
+    const meta = { a: '’90s', b: '“a” or “b”', c: '10\u00a0GB', d: '“a” said b' };
+    const text = `node_meta: ${JSON.stringify(meta).replaceAll('"', ' ')}\nservice: {name: a, tags: ['“a”']}`;
+    expect(read('a.yaml', text)).toMatchObject({ nodeMeta: meta, services: [{ tags: ['“a”'] }] });
+  });
+
+  test('the limit of aliased values applies to all documents together', () => {
+    const document = `---\na: &a [${'1,'.repeat(300)}]\nb: [${'*a,'.repeat(200)}]\n`;
+    expect(problemOf('a.yaml', document)).toContain('invalid config key');
+    expect(problemOf('a.yaml', document.repeat(2))).toContain('aliases add more than 100000 values');
+  });
+
+  test('a file of more than 2 MiB is refused', () => {
+    const padded = (bytes: number): string => 'ui: true\n#'.padEnd(bytes, 'x');
+    expect(read('a.yaml', padded(2 ** 21)).ui.enabled).toBe(true);
+    expect(problemOf('a.yaml', padded(2 ** 21 + 1))).toContain('at most 2097152 bytes: split it, or use JSON or HCL');
+  });
+
   test('a string setting keeps its source text even if it looks like a number, boolean or date', () => {
     const config = read(
       'a.yaml',
@@ -152,18 +197,23 @@ describe('hand-written YAML', () => {
     ['bind_addr: {{ GetInterfaceIP "eth0" }}', 'a template must be a quoted string: put the value in single quotes'],
     [
       'log_level: INFO\nnode_name: “web”',
-      'the text has a typographic quote (U+201C): replace it with " (line 2, column 12)',
+      'the text has the typographic quote “ (U+201C): replace it with ", or put the value in quotes (line 2, column 12)',
     ],
-    ['“node_name”: web', 'a typographic quote'],
-    ['node_name:\u00a0web', 'the colon is followed by a no-break space (U+00A0)'],
-    ['ports:\n  http:\u00a080', 'line 2, column 3: the colon is followed by a no-break space (U+00A0)'],
-    ['server: true\nnode_name:\u00a0web', 'a no-break space (U+00A0)'],
-    ['node_name: web\u00a0', 'a no-break space (U+00A0): replace it with a regular space (line 1, column 15)'],
-    [
-      'ports:\n\u00a0\u00a0http: 80',
-      'the text has a no-break space (U+00A0): replace it with a regular space (line 2, column 1)',
-    ],
-    ['```yaml\nnode_name: web\n```', 'a Markdown backtick (U+0060): remove the Markdown formatting around the text'],
+    ['“node_name”: web', 'the typographic quote “ (U+201C)'],
+    ['node_name: „web“', 'the typographic quote „ (U+201E)'],
+    ['service: {name: a, tags: [“a,b”]}', 'the typographic quote “ (U+201C)'],
+    ['node_name: "web”\nui: true\nserver: true\ndomain: a', 'Line 1, column 16 has ” (U+201D)'],
+    ['node_name:\u00a0web', `${specialSpace} (line 1, column 11)`],
+    ['ports:\n  http:\u00a080', `${specialSpace} (line 2, column 8)`],
+    ['server: true\nnode_name:\u00a0web', 'Line 2, column 11 has U+00A0'],
+    ['node_name: web\u00a0', `${specialSpace} (line 1, column 15)`],
+    ['node_name: web\u00a0# comment', `${specialSpace} (line 1, column 15)`],
+    ['ports:\n\u00a0\u00a0http: 80', `${specialSpace} (line 2, column 1)`],
+    ['```yaml\nnode_name: web\n```', '(line 1, column 1)'],
+    ['node_meta: {1: a, "1": b}', 'Map keys must be unique (line 1, column 19)'],
+    ['node_meta: &a {x: *a}', 'nested deeper than 128 levels'],
+    ['node_meta: !!omap [a: b]', 'a list of pairs is not supported'],
+    ['service: &a {name: a}\n---\nservice: *a', 'this alias has no anchor before it'],
     [`node_meta: ${'{{ '.repeat(20_000)}`, 'nested too deeply'],
     ['- '.repeat(20_000), 'nested too deeply'],
     ['node_name: !vault x', 'tag'],
@@ -208,14 +258,14 @@ describe('error messages', () => {
     [
       'a.json',
       '{"node_name":\u00a0"x"}',
-      'a no-break space (U+00A0): replace it with a regular space (line 1, column 14)',
+      'invalid character U+00A0 looking for beginning of value (line 1, column 14)',
     ],
     ['a.json', '{"server": true,}', 'remove the comma before it'],
     ['a.json', '{"server": true // yes\n}', 'JSON does not allow comments'],
     ['a.json', '{"services": [{"name": "a"},\n{"name": ""}]}', 'a.json, line 2, column 1'],
     ['a.json', '{"ports": {"http": 1}}, // x\n"server": true}', 'after top-level value'],
     ['a.hcl', '{"server": true}\nnode_name = "x"', 'after top-level value'],
-    ['a.hcl', 'node_name = “x”', 'a typographic quote (U+201C): replace it with "'],
+    ['a.hcl', 'node_name = “x”', 'At 1:13: illegal character “ (U+201C)'],
     ['a.hcl', 'log_level = "INFO"\nretry_interval = "5"', 'missing unit in duration "5"\n\t  a.hcl, line 2, column 18'],
     ['a.hcl', 'check {\n  name = "x"\n  ttl = "5"\n}', 'a.hcl, line 3, column 9'],
     ['a.hcl', 'performance {\n  raft_multiplier = 0\n}', 'Must be between 1 and 10\n  a.hcl, line 2, column 21'],

@@ -79,6 +79,12 @@ describe('the policy language', () => {
     expect(parseStoredRules(text, aclSyntax.current)).toEqual({ names: [], singles: { operator: 'read' } });
   });
 
+  test('a rule after a comment and a lone CR is rejected in new rules and stays a comment in stored rules', () => {
+    const text = 'operator = "read"\n# old\racl = "write"\n';
+    expect(() => parseRules(text)).toThrow('At 2:6: a comment ends with CR alone');
+    expect(parseStoredRules(text, aclSyntax.current)).toEqual({ names: [], singles: { operator: 'read' } });
+  });
+
   test('a byte-order mark is rejected, because Consul cannot parse it', () => {
     expect(() => parseRules('\ufeffoperator = "read"')).toThrow(/byte-order mark/);
   });
