@@ -16,7 +16,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { readRepeatably } from '../../../../src/platform/runtime/repeatable-read.ts';
 
 vi.mock('node:fs', async (importOriginal) => {
-  const original = await importOriginal<typeof import('node:fs')>();
+  const original = await importOriginal<{ readSync: typeof readSync }>();
   return { ...original, readSync: vi.fn(original.readSync) };
 });
 
