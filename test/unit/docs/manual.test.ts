@@ -115,7 +115,10 @@ const values = new Set([
   'portolan_version',
   'num_peers',
   'last_log_index',
+  // This is a variable of deploy/cluster.sh.
+  'oldest_agent_minor',
   // These are keys and values of a Compose file.
+  'cap_add',
   'stdin_open',
   'container_name',
   'depends_on',
