@@ -130,7 +130,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       },
       tls: checkTls(context),
       bridge: bridgeNetworkOf(context.addresses),
-      findPublisher: publisherLookup(context.addresses, () => registrators),
+      findPublisher: publisherLookup(context, () => registrators),
     },
     onStatus: (...result) => registry.onCheckResult(...result),
   });

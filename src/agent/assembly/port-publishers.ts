@@ -1,19 +1,23 @@
 /** Tells the checks from files and the API which container has published their target. */
 import { isLoopback } from '../../base/lib/index.ts';
 import { detectNetworkMode } from '../../host/environment/index.ts';
-import type { FindPublisher } from '../../host/checks/index.ts';
+import { type FindPublisher, hostNames } from '../../host/checks/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
-import type { Addresses } from '../startup/addresses.ts';
 import { bridgeNetworkOf } from './bridge-network.ts';
+import type { AgentContext } from './context.ts';
 
 /** Another host can use the same port number, so only the addresses that certainly lead to an engine's host count. */
-export function publisherLookup(addresses: Addresses, registrators: () => readonly Registrator[]): FindPublisher {
+export function publisherLookup(
+  { addresses, config }: Pick<AgentContext, 'addresses' | 'config'>,
+  registrators: () => readonly Registrator[],
+): FindPublisher {
   const bridge = bridgeNetworkOf(addresses);
   const sharesLoopback = detectNetworkMode(addresses.facts).mode === 'host';
   const isThisHost = (host: string): boolean => {
     if (host === 'localhost' || isLoopback(host)) return sharesLoopback;
     const { ipv4, ipv6 } = addresses.hostAddress.current;
-    return (bridge?.hostAddresses() ?? [ipv4, ipv6, addresses.nodeAddress]).includes(host);
+    const fromBridge = bridge === undefined ? [] : [...hostNames, ...bridge.hostAddresses()];
+    return [ipv4, ipv6, addresses.nodeAddress, config.registrator.ip, ...fromBridge].includes(host);
   };
   return ({ host: written, port }) => {
     const host = written || 'localhost';

@@ -9,7 +9,7 @@ export interface BridgeNetwork {
 }
 
 /** The names that Docker and Podman give the host. */
-const hostNames = ['host.docker.internal', 'host.containers.internal'];
+export const hostNames: readonly string[] = ['host.docker.internal', 'host.containers.internal'];
 
 export function withBridgeAdvice(runner: CheckRunner, definition: CheckDefinition, bridge: BridgeNetwork): CheckRunner {
   const host = targetHostOf(definition);

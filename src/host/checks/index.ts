@@ -1,5 +1,5 @@
 export { type AliasedCheck, type AliasResult, type AliasSource, type AliasView } from './alias.ts';
-export type { BridgeNetwork } from './bridge-advice.ts';
+export { type BridgeNetwork, hostNames } from './bridge-advice.ts';
 export { readBody, sendRequest } from './runners/http-exchange.ts';
 export { type Checks, type ChecksDeps, CheckTypeError, createChecks } from './check-manager.ts';
 export type { FirstRun, StatusReport } from './core/messages.ts';

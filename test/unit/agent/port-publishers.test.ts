@@ -17,7 +17,9 @@ function isPublished(host: string, { boundTo = '0.0.0.0', remoteAddress }: Situa
   };
   const facts = { ecsTask: {}, ecsFile: {}, container: { inContainer: false } };
   const addresses = { facts, nodeAddress: '10.0.0.1', hostAddress: { current: { ipv4: '10.0.0.2' } } };
-  const find = publisherLookup(addresses as never, () => [registrator as never]);
+  const find = publisherLookup({ addresses, config: { registrator: { ip: '10.0.0.3' } } } as never, () => [
+    registrator as never,
+  ]);
   return find({ protocol: 'tcp', host, port: 8080 })?.container === 'web';
 }
 
@@ -26,6 +28,7 @@ test.each<[string, Situation, boolean]>([
   ['', { boundTo: '127.0.0.1' }, true],
   ['10.0.0.1', {}, true],
   ['10.0.0.2', { boundTo: '' }, true],
+  ['10.0.0.3', {}, true],
   ['::1', { boundTo: '::' }, true],
   ['::1', {}, false],
   ['10.0.0.1', { boundTo: '127.0.0.1' }, false],

@@ -2,7 +2,9 @@
 // and cover the request rate, the events and invalid responses.
 import { expect, test } from 'vitest';
 import { EcsTaskEngine, type HttpRequest, waitForEcsTask } from '../../../../../src/host/environment/index.ts';
+import { readListeners } from '../../../../../src/host/registrator/index.ts';
 import { MockTaskMetadata } from '../../../../helpers/mocks/mock-task-metadata.ts';
+import { socketTable } from '../../../../helpers/sim/proc-net.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
 function setUp() {
@@ -105,4 +107,10 @@ test('in automatic mode, waitForEcsTask returns no engine for a task on the host
   const { task, deps } = setUp();
   task.networkMode = 'host';
   expect(await waitForEcsTask(deps, 'automatic', () => undefined)).toBeUndefined();
+});
+
+test("a container's listeners are those of the sidecar's own network", async () => {
+  const engine = new EcsTaskEngine({ ...setUp().deps, readOwnSocketTables: async () => [socketTable(['[::]:80'])] });
+  const reading = await readListeners(engine, await engine.inspectContainer('portolan'), new AbortController().signal);
+  expect(reading).toEqual({ kind: 'read', listeners: [{ address: '::', port: 80, protocol: 'tcp' }] });
 });
