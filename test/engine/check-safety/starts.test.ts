@@ -1,12 +1,10 @@
 // These programs start as root and then change their user. They exit if a check that runs as root creates their file first.
-import { realpathSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason, startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
-import { repository } from '../../helpers/engine/images/base-images.ts';
 import { withPrograms } from '../../helpers/engine/images/busybox-images.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { ContainerAgent } from './container-agent.ts';
+import { rabbitMqFlags, rabbitMqServerAfter } from './rabbitmq.ts';
 
 /** These limits only detect a hang, in ms. */
 const startLimitMs = 300_000;
@@ -30,19 +28,11 @@ function runSmallServer(docker: TestEngine, name: string, port: number, ...flags
   );
 }
 
-/** The user, the home directory and the entry point correspond to those of the official image. */
 function runRabbitMq(docker: TestEngine, name: string): Promise<string> {
-  const home = '/var/lib/rabbitmq';
-  const programs = ['/opt/rabbitmq/usr/lib/rabbitmq/bin', '/opt/rabbitmq/usr/lib/erlang/bin', '/usr/bin', '/usr/sbin'];
-  const variables = [`PATH=${programs.join(':')}:/bin`, `HOME=${home}`, 'LANG=C.UTF-8', 'RABBITMQ_LOGS=-'];
   return docker.run(
-    ...[`--name=${name}`, `--label=SERVICE_NAME=${name}`, '--publish=5672', `--volume=${home}`],
-    '--label=SERVICE_CHECK_DOCKER=rabbitmq-diagnostics -q ping || exit 2',
-    `--volume=${realpathSync(join(repository, '.cache/rabbitmq/root'))}:/opt/rabbitmq:ro`,
-    '--tmpfs=/var/log/rabbitmq',
-    ...variables.map((variable) => `--env=${variable}`),
-    ...withPrograms,
-    ...['sh', '-c', `chown -R nobody ${home}; exec gosu nobody env HOME=${home} rabbitmq-server`],
+    ...[`--name=${name}`, `--label=SERVICE_NAME=${name}`, '--publish=5672', ...rabbitMqFlags()],
+    '--label=SERVICE_CHECK_DOCKER=rabbitmq-diagnostics -q ping',
+    ...[...withPrograms, 'sh', '-c', rabbitMqServerAfter(0)],
   );
 }
 

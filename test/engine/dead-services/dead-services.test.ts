@@ -13,6 +13,7 @@ import { type Placement, placements, TwoAgents } from './two-agents.ts';
 const waitMsMax = 120_000;
 const timeout = 600_000;
 const pollMs = 1_000;
+const settings = { default_check: 'tcp', deregister: 'on-success' };
 /** The shortest time for which DNS is observed, in ms. Each check runs at least twice in it. */
 const observationMsMin = 2 * commandIntervalMs + pollMs;
 
@@ -134,7 +135,7 @@ const needsProxy = ({ kind, placement }: Cell): boolean =>
 describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('dead services', { timeout }, () => {
   test('each check notices the failures that the guide lists, and no healthy service leaves DNS', async () => {
     expect(documentedFailures).toEqual([...Object.keys(failures), killDuringCopy, killDuringOutage]);
-    const scenario = new Scenario(await TwoAgents.start());
+    const scenario = new Scenario(await TwoAgents.start(settings));
     const [healthy, closing, copied, killedDuringCopy, killedDuringOutage, ...failing] = await Promise.all([
       scenario.add('The server is healthy.'),
       scenario.add('The healthy server closes the connections of checks at once.', {
@@ -159,7 +160,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('dead ser
   });
 
   test('a frozen daemon has the effects that the guide lists', { tags: 'release' }, async () => {
-    const scenario = new Scenario(await TwoAgents.start());
+    const scenario = new Scenario(await TwoAgents.start(settings));
     const [healthy, killed] = await Promise.all([
       scenario.add('The server is healthy.'),
       scenario.add(killDuringOutage),

@@ -24,8 +24,11 @@ export class TwoAgents {
     this.engine = engine;
   }
 
-  /** Everything is removed when the test ends. */
-  static async start(): Promise<TwoAgents> {
+  /**
+   * Everything is removed when the test ends.
+   * @param settings Further keys of the block `registrator`.
+   */
+  static async start(settings: object = {}): Promise<TwoAgents> {
     const engine = await startEngine({ kind: 'docker-28', liveRestore: true });
     onTestFinished(async () => {
       // Only a running daemon can remove its containers.
@@ -34,7 +37,7 @@ export class TwoAgents {
     }, hangMs);
     const directory = mkdtempSync(join(tmpdir(), 'portolan-two-agents-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
-    const registrator = { enabled: true, ip: engine.hostAddress, default_check: 'tcp', deregister: 'on-success' };
+    const registrator = { enabled: true, ip: engine.hostAddress, ...settings };
     writeFileSync(join(directory, 'agent.json'), JSON.stringify({ registrator }));
     await Promise.all([startOnHost(engine, directory), startOnBridge(engine, directory)]);
     return new TwoAgents(engine);
