@@ -1,4 +1,4 @@
-/** Measures the time from the start event of a container to the first DNS answer for its service. */
+/** Measures the time from the start of a container, or from the opening of its port, to the first DNS answer for its service. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { queryDns } from '../../helpers/agents/agent-requests.ts';
 import type { EngineApi } from '../../helpers/engine-api.ts';
@@ -12,6 +12,9 @@ const spacingMs = 500;
 /** The pause between two queries as a share of the time since the start. It bounds the relative error. */
 const pollShare = 0.02;
 const answerLimitMs = 60_000;
+
+/** The times until a port opens vary by this share, so that they fall between different reads of the agent. */
+const openingSpread = 0.5;
 
 interface Series {
   readonly starts: number;
@@ -53,6 +56,50 @@ export async function measureDiscovery(
       calibrate();
       await api.start(id);
       await Promise.race([sample, sleep(spacingMs)]);
+    }
+    return await Promise.all(samples);
+  } finally {
+    endEvents();
+    await api.removeContainers();
+  }
+}
+
+/**
+ * Returns the time from the opening of each container's port to its first answer, in ms.
+ * @param delayMs The mean time from a start until the port opens.
+ */
+export async function measureOpening(
+  api: EngineApi,
+  agent: RunningSubject,
+  { starts, registers }: Omit<Series, 'hasCheck'>,
+  delayMs: number,
+): Promise<readonly number[]> {
+  const onStart = new Map<string, (atMs: number) => void>();
+  const endEvents = await api.follow(({ id, action, atMs }) => action === 'start' && onStart.get(id)?.(atMs));
+  const discover = async (id: string, name: string, openingMs: number): Promise<number> => {
+    if (registers) {
+      const TCP = `${Object.values((await api.inspect(id)).NetworkSettings.Networks)[0]!.IPAddress}:80`;
+      await agent.put('/v1/agent/service/register', { Name: name, Port: 80, Check: { TCP, Interval: checkInterval } });
+    }
+    await sleep(Math.max(0, openingMs - wallMs()));
+    return timeToAnswer(agent, name, openingMs);
+  };
+  try {
+    const samples: Promise<number>[] = [];
+    for (let index = 0; index < starts; index++) {
+      const name = `opening-${delayMs}-${index}`;
+      const ownDelayMs = Math.round(delayMs * (1 + openingSpread * ((index + 0.5) / starts - 0.5)));
+      const id = await api.createNamed(name, {
+        Image: 'acme/one',
+        Cmd: ['sh', '-c', `sleep ${ownDelayMs / 1000}; exec httpd -f -p 80`],
+        Labels: { SERVICE_NAME: name },
+        HostConfig: { PublishAllPorts: true },
+      });
+      const started = new Promise<number>((resolve) => onStart.set(id, resolve));
+      samples.push(started.then((atMs) => discover(id, name, atMs + ownDelayMs)));
+      calibrate();
+      await api.start(id);
+      await sleep(spacingMs);
     }
     return await Promise.all(samples);
   } finally {

@@ -15,7 +15,7 @@ import { benchmarkPage, printSection, progress, type Section, show } from '../su
 import { median } from '../support/stats.ts';
 import { alternating, consulOrReason, portolan, RunningSubject, type Subject } from '../support/subject.ts';
 import { measureCpu, msPerRun, runsPerSecond } from './cpu.ts';
-import { checkInterval, measureDiscovery } from './discovery.ts';
+import { checkInterval, measureDiscovery, measureOpening } from './discovery.ts';
 import { RunCounter } from './run-counter.ts';
 
 const { values: options } = parseArgs({ options: { quick: { type: 'boolean' }, baseline: { type: 'string' } } });
@@ -23,6 +23,8 @@ const isQuick = options.quick === true;
 const containerCount = isQuick ? 2 : 100;
 const starts = isQuick ? 1 : 11;
 const baselineRounds = isQuick ? 1 : 6;
+/** The mean times from a container's start until its port opens, in ms. */
+const openingMs = isQuick ? { early: 200, late: 400 } : { early: 1_000, late: 10_000 };
 const windowMs = isQuick ? 3_000 : 15_000;
 /** The first of five consecutive ports in the engine's namespace. */
 const port = 21_000;
@@ -98,6 +100,8 @@ async function compareWithConsul(): Promise<void> {
   const discovery = await measureEach('discovery', [withExecs, peer], async (agent, { isConsul: registers }) => ({
     unchecked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: false }),
     checked: await measureDiscovery(engine.api, agent, { starts, registers, hasCheck: true }),
+    earlyPort: await measureOpening(engine.api, agent, { starts, registers }, openingMs.early),
+    latePort: await measureOpening(engine.api, agent, { starts, registers }, openingMs.late),
   }));
   const containers: string[] = [];
   while (containers.length < containerCount) {
@@ -115,9 +119,16 @@ async function compareWithConsul(): Promise<void> {
     portolan: median(discovery[0]![series]),
     consul: median(discovery[1]![series]),
   });
+  const compareOpening = (delayMs: number, series: 'earlyPort' | 'latePort'): Comparison => ({
+    name: `From a port's opening to a DNS answer, ${delayMs / 1000} s after the start (ms)`,
+    portolan: median(discovery[0]![series]),
+    consul: median(discovery[1]![series]),
+  });
   const headlines: readonly Comparison[] = [
     compareDiscovery('without a check', 'unchecked'),
     compareDiscovery('with a command check', 'checked'),
+    compareOpening(openingMs.early, 'earlyPort'),
+    compareOpening(openingMs.late, 'latePort'),
     { name: 'Host: CPU time per check inside a container (ms)', portolan: execMs, consul: peerMs },
     { name: 'Host: CPU time per check through the resident shell (ms)', portolan: shellMs, consul: peerMs },
   ];
@@ -125,7 +136,8 @@ async function compareWithConsul(): Promise<void> {
     title: 'Checks inside containers',
     method: [
       `${containerCount} BusyBox containers each have a check, a shell command that appends one byte to a file. Together, they run about ${runsPerSecond} times per second for ${windowMs / 1000} s. The CPU time is that of the whole machine, minus its idle use. Consul has no resident shell, so both rows compare with its execs.`,
-      `The times to a DNS answer are medians of ${starts} starts, measured from Docker's start event. The benchmark registers Consul's service at that event. The command check has an interval of ${checkInterval}, and Consul delays its first run by a random part of that interval.`,
+      `The times to a DNS answer are medians of ${starts} starts, measured from Docker's start event. The benchmark registers Consul's service at that event. The command check has an interval of ${checkInterval}, and Consul delays its first run by a random part of that interval. Without a check, Portolan first reads the container's socket table through \`/proc\`, and Consul lists the service at once.`,
+      `In the rows about a port's opening, the containers sleep for the stated time, give or take a quarter, and then listen. They have no check for Portolan, which [waits for the port](registration.md#the-wait-for-a-port). Consul needs a TCP check for that, with an interval of ${checkInterval}.`,
     ].join('\n\n'),
     columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
     rows: headlines.map((headline) => ({ cells: cellsOf(headline) })),
