@@ -5,11 +5,16 @@ import { labelSetting } from '../../mapping/decisions.ts';
 import type { DesiredService } from '../../mapping/definition/desired-service.ts';
 import { withDigest } from '../../mapping/ownership-metadata.ts';
 
+/** The number of other ports that the output names. */
+const namedPortsMax = 5;
+
 export interface ClosedPort {
   readonly port: number;
   readonly state: PortWaitState;
   /** The loopback address on which the container listens instead. */
   readonly loopback: string | undefined;
+  /** The TCP ports on which it listens instead, if it has a network namespace of its own. */
+  readonly otherPorts: readonly number[];
 }
 
 /**
@@ -48,8 +53,11 @@ function withWaitCheck(service: DesiredService, closed: ClosedPort): DesiredServ
   };
 }
 
-function describe({ port, state, loopback }: ClosedPort): string {
+function describe({ port, state, loopback, otherPorts }: ClosedPort): string {
   if (loopback !== undefined)
     return `the container listens on port ${port} only at ${loopback}, which callers cannot reach; listen on 0.0.0.0 instead`;
-  return `nothing in the container listens on port ${port}${state === 'starting' ? ' yet' : ''}`;
+  const closed = `nothing in the container listens on port ${port}`;
+  if (state === 'starting') return `${closed} yet`;
+  const named = state === 'failing' ? otherPorts.slice(0, namedPortsMax) : [];
+  return named.length === 0 ? closed : `${closed}; it listens on ${named.join(', ')}`;
 }

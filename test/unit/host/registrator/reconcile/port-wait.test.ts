@@ -69,6 +69,19 @@ describe('a new container', () => {
     },
   );
 
+  test.each([
+    ['0.0.0.0:3000', 'nothing in the container listens on port 80; it listens on 3000'],
+    [
+      '127.0.0.1:80',
+      'the container listens on port 80 only at 127.0.0.1, which callers cannot reach; listen on 0.0.0.0 instead',
+    ],
+  ])('that listens on %s says so after its start period', async (listener, Output) => {
+    const { host, start, checks } = await setUp();
+    start([listener]);
+    await host.clock.advance(61_000);
+    expect(checks()).toMatchObject([{ Name: 'Port not open', Output }]);
+  });
+
   test('is read with pauses that grow to a minute', async () => {
     const { host, reads, start } = await setUp();
     start([]);
