@@ -1,4 +1,5 @@
 /** Adds the critical check of the wait for a port to the services of a mapping. The functions are pure. */
+import { parseContainerPort } from '../../../../base/lib/index.ts';
 import { portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../base/model/index.ts';
 import { managedCheckTtlMs } from '../../mapping/checks/checks.ts';
 import { labelSetting } from '../../mapping/decisions.ts';
@@ -18,15 +19,21 @@ export interface ClosedPort {
 }
 
 /**
- * An alias gets the check of its main service too, so that its readers know what the closed port means.
+ * An alias gets the check of its main service too, so that its readers know what the closed port means. While no port
+ * of the container works, the same port over UDP gets it too, because the name would otherwise resolve through that.
  * @param closed The closed ports by service ID.
  */
 export function withWaitChecks(
   services: readonly DesiredService[],
   closed: ReadonlyMap<string, ClosedPort>,
 ): readonly DesiredService[] {
+  const expected = new Map(
+    [...closed.values()].flatMap((each) => (each.state === 'unused' ? [] : [[each.port, each]])),
+  );
   return services.map((service) => {
-    const port = closed.get(service.definition.checks?.[0]?.aliasService ?? service.id);
+    const own = parseContainerPort(service.port);
+    const mainId = service.definition.checks?.[0]?.aliasService ?? service.id;
+    const port = own.protocol === 'udp' ? expected.get(own.port) : closed.get(mainId);
     return port === undefined ? service : withWaitCheck(service, port);
   });
 }

@@ -123,6 +123,19 @@ describe('a new container', () => {
     expect(checks().map(({ Output }) => Output)).toContain('the container has exited: exit code 1');
   });
 
+  test.each([
+    [open, [8080, 8081]],
+    [['0.0.0.0:80/udp'], [8081]],
+  ])('with one port on TCP and UDP is absent until it listens on %j', async (listeners, ports) => {
+    const { host, start } = await setUp();
+    const published = { '80/tcp': [{ HostPort: '8080' }], '80/udp': [{ HostPort: '8081' }] };
+    const id = start([], { published, labels: { SERVICE_80_NAME: 'web', SERVICE_ID: '' } });
+    expect(await host.portsAfter(1000)).toEqual([]);
+    host.listeners.set(id, listeners);
+    await host.clock.advance(300);
+    expect(await host.portsAfter()).toEqual(ports);
+  });
+
   test('keeps its alias absent too', async () => {
     const { host, start, checks } = await setUp();
     const id = start([], { labels: { SERVICE_NAME: 'main', SERVICE_ALIAS: 'web' } });
