@@ -3,7 +3,12 @@
 import { execFileSync } from 'node:child_process';
 import { Duplex } from 'node:stream';
 import { expect, test, vi } from 'vitest';
-import { type ContainerInspect, EngineError, type ExecResult } from '../../../../../src/base/interfaces/index.ts';
+import {
+  type ContainerInspect,
+  type DockerEngine,
+  EngineError,
+  type ExecResult,
+} from '../../../../../src/base/interfaces/index.ts';
 import { ResidentCommand } from '../../../../../src/platform/docker/exec/resident-shell/command.ts';
 import { ShellPool } from '../../../../../src/platform/docker/exec/resident-shell/pool.ts';
 import { Reply } from '../../../../../src/platform/docker/exec/shell-protocol/reply.ts';
@@ -57,7 +62,10 @@ function setUp() {
     if (script.startsWith('exec ')) return state.probe;
     return script.includes('/proc/self/environ') ? state.trial : state.reply;
   };
-  const engine = { exec: vi.fn(async () => state.exec), inspectContainer: vi.fn(async () => state.container) };
+  const events = vi.fn<DockerEngine['events']>(() => new Promise(() => undefined));
+  const engine = { exec: vi.fn(async () => state.exec), inspectContainer: vi.fn(async () => state.container), events };
+  const emit = (Action: string, Attributes = {}, ID = 'c1'): void =>
+    events.mock.lastCall![1].onEvent({ Type: 'container', Action, Actor: { ID, Attributes }, timeNano: '5000000001' });
   const processes = { openShell: async () => shells[shells.push(new FakeShell(replyTo)) - 1]! };
   const deps = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
   const unused = { connection: { send: vi.fn() }, inspectContainer: vi.fn() };
@@ -81,7 +89,7 @@ function setUp() {
     expect(await run(command)).toBe(state.exec);
     return command;
   };
-  return { clock, shells, state, engine, terminator, kill, sweep, run, add };
+  return { clock, shells, state, engine, terminator, kill, sweep, run, add, emit };
 }
 
 test('a reply is parsed in chunks of every size, and output cannot imitate a record', () => {
@@ -115,6 +123,57 @@ test('commands share one shell, which closes with the last of them', async () =>
   expect(shells.map(({ destroyed }) => destroyed)).toEqual([false]);
   second.close();
   expect(shells[0]!.destroyed).toBe(true);
+});
+
+test.each([
+  [{ signal: '15' }, '', 'exec'],
+  [{ signal: '3' }, 'SIGQUIT', 'exec'],
+  [{}, '', 'exec'],
+  [{ signal: '3' }, '', 'shell'],
+  [{ signal: '1' }, '', 'shell'],
+])('after the kill event %j with the stop signal %j, commands use an %s', async (attributes, StopSignal, expected) => {
+  const { add, run, shells, state, emit, clock } = setUp();
+  state.container = { Id: 'c1', Config: { StopSignal } };
+  const command = await add();
+  await run(command);
+  emit('kill', attributes);
+  expect(shells[0]!.destroyed).toBe(expected === 'exec');
+  await clock.advance(3_600_000);
+  expect([await run(command), await run(await add())].map(textOf)).toEqual([expected, expected]);
+  expect(shells).toHaveLength(1);
+  emit('start');
+  expect(textOf(await run(command))).toBe('shell');
+});
+
+test('a stop signal lets the running command finish before the shell ends', async () => {
+  const { add, run, shells, state, emit, clock } = setUp();
+  const command = await add();
+  state.reply = started;
+  clock.after(100, () => emit('kill', { signal: '15' }));
+  clock.after(200, () => shells[0]!.print('late@ exited 0\n@ ended 0\n'));
+  expect([textOf(await run(command)), shells[0]!.destroyed]).toEqual(['late', true]);
+});
+
+test('a container that was signalled before its first shell gets none', async () => {
+  const { add, run, shells, state, emit } = setUp();
+  await run(await add());
+  emit('kill', { signal: '15' }, 'c2');
+  state.container = { Id: 'c2' };
+  expect([textOf(await run(await add('c2'))), shells.length]).toEqual(['exec', 1]);
+});
+
+test('the subscription to signals resumes at its last event, and ends with the last shell', async () => {
+  const { add, run, engine, emit, clock } = setUp();
+  engine.events.mockImplementationOnce(async () => {
+    emit('start');
+    throw new Error('connection lost');
+  });
+  const command = await add();
+  await run(command);
+  await clock.advance(60_000);
+  expect(engine.events.mock.calls.slice(1).map(([{ since }]) => since)).toEqual(['5']);
+  command.close();
+  expect(engine.events.mock.lastCall![2].aborted).toBe(true);
 });
 
 test.each([{ user: 'app' }, { env: ['A=2'] }, { optionAddedLater: true }])(
