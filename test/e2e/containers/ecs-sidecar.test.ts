@@ -162,14 +162,14 @@ describe('the life cycle of a task', { timeout: timeoutMs }, () => {
     await waitForStatus('shop', 'passing');
   });
 
-  test('network checks work in a task, and exec checks report a warning that recommends an ECS healthCheck', async () => {
+  test('network checks work in a task, and a sole exec check is critical and recommends an ECS healthCheck', async () => {
     const port = String(agent.ports.http);
     task.add('api', {
       Labels: { SERVICE_NAME: 'api', SERVICE_IP: '127.0.0.1', SERVICE_PORT: port, SERVICE_CHECK_TCP: 'true' },
     });
     task.add('job', { Labels: { SERVICE_NAME: 'job', SERVICE_PORT: '9', SERVICE_CHECK_EXEC: 'true --version' } });
     await waitForStatus('api', 'passing');
-    await waitForStatus('job', 'warning');
+    await waitForStatus('job', 'critical');
     await waitUntil('the reason', async () => JSON.stringify(await instances('job')).includes('use healthCheck'));
   });
 

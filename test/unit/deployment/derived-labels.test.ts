@@ -68,6 +68,13 @@ test.each([
   expect(additionsOf({ expose: [80], labels: { [key]: value } }).labels!['portolan-may-be-worker']).toBe(expected);
 });
 
+test('a blank label still counts as set, so that no container is replaced', () => {
+  const labels = { SERVICE_NAME: ' ' };
+  expect(
+    additionsOf({ ports: [{ target: 80 }], expose: [81], labels }).labels?.['SERVICE_CLUSTER_PORTS'],
+  ).toBeUndefined();
+});
+
 test('a label that is not a check of a port gets no exemption', () => {
   expect(additionsOf({ labels: { SERVICE_TAGS: 'main' } }, { imageConfig: exposing('80/tcp', '81/tcp') })).toEqual(
     additionsOf({ expose: [80, 81] }),

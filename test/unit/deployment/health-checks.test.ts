@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { onHostsAsString, exposing, planDerived } from './derived-sample.ts';
 import { onHosts, plan } from './sample.ts';
 
-const labels = { SERVICE_CHECK_DOCKER: 'probe || exit 2' };
+const labels = { SERVICE_CHECK_DOCKER: 'probe' };
 
-test.each([false, true])('a check that cannot fail gets one warning and no refusal (strict: %s)', (strict) => {
+test.each([false, true])('a command that exits with 1 gets no warning (strict: %s)', (strict) => {
   const web = {
     ...onHostsAsString('a, b'),
     expose: ['80'],
@@ -12,8 +12,7 @@ test.each([false, true])('a check that cannot fail gets one warning and no refus
   };
   expect(planDerived({ services: { web }, strict })).toMatchObject({
     refusal: '',
-    warning:
-      'web: env SERVICE_80_CHECK_DOCKER keeps a failed service in DNS, because exit code 1 is only a warning; use "SERVICE_80_CHECK_DOCKER=probe || exit 2"',
+    warning: '',
   });
 });
 

@@ -183,14 +183,3 @@ test.each([
   const findings = findingsOf([instance('passing'), { ...silent, Checks }], reports, nowMs);
   expect(findings.map((finding) => finding.cause).join()).toMatch(cause);
 });
-
-test("a command's warning gets the advice that makes exit code 1 a failure", () => {
-  const base = instance('warning', 'exit status 1');
-  const Checks = [{ ...base.Checks[0]!, CheckID: `service:${service.id}`, Type: 'docker' }];
-  const [finding] = findingsOf(
-    [{ ...base, Checks }],
-    [report({ containers: [{ ...running, startedAt: '2026-03-01T11:00:00Z' }] })],
-    nowMs,
-  );
-  expect(finding).toMatchObject({ code: 'check_failing', remedy: expect.stringContaining('|| exit 2') });
-});

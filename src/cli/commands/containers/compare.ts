@@ -18,7 +18,7 @@ import { causeText, othersText, summaryLine } from '../../shared/registrator/com
 import {
   mappingFlags,
   createRegistratorContext,
-  withAgentScriptChecks,
+  readAgentCheckOptions,
 } from '../../shared/registrator/registrator-flags.ts';
 
 /**
@@ -66,7 +66,8 @@ export const compare = command({
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });
       const agent = createHttpBackend(client());
-      const options = await withAgentScriptChecks(context.options, values, client(), logger, stop.signal);
+      const { scriptChecks } = await readAgentCheckOptions(values, client(), logger, stop.signal);
+      const options = { ...context.options, scriptChecks };
       const dryRun = createDryRunner({ ...context, options }, stop.signal);
       const compareOnce = async (): Promise<Comparison> => {
         const registered = await agent.list(stop.signal).catch((error: unknown) => {

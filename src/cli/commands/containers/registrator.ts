@@ -25,7 +25,7 @@ import {
   noMetrics,
   createRegistratorContext,
   hasStaleSocketMount,
-  withAgentScriptChecks,
+  readAgentCheckOptions,
 } from '../../shared/registrator/registrator-flags.ts';
 import { maintainStatusFile } from '../../shared/registrator/registrator-status-file.ts';
 import { parseRegistryUri, type Registry } from '../../shared/registrator/registry-uri.ts';
@@ -122,7 +122,7 @@ export const registrator = command({
       const kv = kvPrefix === undefined ? undefined : createKvBackend(client, kvPrefix);
       const options =
         kv === undefined
-          ? await withAgentScriptChecks(context.options, values, client, logger, shutdown.signal)
+          ? { ...context.options, ...(await readAgentCheckOptions(values, client, logger, shutdown.signal)) }
           : forKvBackend(context.options);
       let fatalError: Error | undefined;
       const service = createRegistrator({

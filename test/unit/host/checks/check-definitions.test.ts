@@ -228,3 +228,14 @@ test.each<[string, CheckTls | undefined]>([
   await vi.waitFor(() => expect(outputs).toHaveLength(1), { interval: 1, timeout: 30_000 });
   expect(outputs[0]).toMatch(tls ? /no start line/ : /does not look like a TLS handshake/);
 });
+
+test("a label's command shares no run with the same command from a file or the API, for which exit code 1 is a warning", async () => {
+  const { clock, checks, statuses } = simulateChecks(() => ({ exitCode: 1 }));
+  const definition = { dockerContainerId: 'c1', scriptArgs: ['probe'], intervalMs };
+  const initial = { ...startingAs({ reason: 'restored' }, 'warning'), container: 'c1' };
+  checks.add('label', definition, { ...initial, isFromLabels: true });
+  checks.add('api', definition, initial);
+  checks.add('script', { scriptArgs: ['probe'], intervalMs }, { ...initial, isFromLabels: true });
+  await clock.advance(intervalMs);
+  expect(new Set(statuses)).toEqual(new Set(['label critical', 'api warning', 'script warning']));
+});

@@ -708,7 +708,7 @@ describe('unusual responses to an HTTP check', () => {
     const other = await serve((_request, response) => response.end());
     let location = '/failing';
     const { port } = await serve(({ url }, response) =>
-      response.writeHead(url === '/' ? 302 : 500, { location }).end(),
+      response.writeHead(url === '/' ? 302 : url === '/failing' ? 500 : 404, { location }).end(),
     );
     const runner = http(`http://127.0.0.1:${port}/`, { staysOnTarget: true });
     expect((await once(runner)).status).toBe('critical');

@@ -714,6 +714,22 @@ describe('outages', () => {
     expect(h.check(web, 'note')).toBeUndefined();
     expect(h.backend.definitions.get(web)?.checks?.[0]?.scriptArgs).toEqual(['sh', '-c', 'true']);
   });
+  test.each([
+    [['scriptArgs'], 'its commands', ['', ':3']],
+    [['udp'], 'its UDP checks', [':2', ':3']],
+    [['udp', 'scriptArgs'], 'its commands and UDP checks', [':3']],
+    [['udp', 'scriptArgs', 'ttlMs'], 'its checks', [':note']],
+  ] as const)('if the agent rejects %j, the service is registered without %s', async (fields, omitted, suffixes) => {
+    const h = await host();
+    h.backend.refuse = ({ checks = [] }) =>
+      checks.some((check) => check.name === undefined && fields.some((field) => check[field])) ? 'Invalid' : undefined;
+    const labels = { SERVICE_CHECK_UDP: 'true', SERVICE_CHECK_DOCKER: 'probe', SERVICE_CHECK_3_TTL: '1m' };
+    h.run('web', { labels, published: { '80/udp': [{ HostIp: '', HostPort: '8080' }] } });
+    await h.settle(70_000);
+    const checkIds = [...h.backend.services.get(`${web}:udp`)!.checks.keys()];
+    expect(checkIds.sort()).toEqual(suffixes.map((suffix) => `service:${web}:udp${suffix}`));
+    expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining(`without ${omitted},`) }]);
+  });
   test('a temporary server error does not leave the service registered without its checks', async () => {
     const h = new Host();
     let attempts = 0;

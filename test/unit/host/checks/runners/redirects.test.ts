@@ -57,3 +57,18 @@ test("a container's check passes at a redirect to another host, and names only i
       .result,
   ).toBe('passing: HTTP POST http://web/: 302 Moved (the redirect to https://login.test was not followed)');
 });
+
+const notFollowed = 'passing: HTTP POST http://web/: 302 Moved (the redirect to http://127.0.0.1 was not followed)';
+
+test.each([
+  [ok, 'passing: HTTP POST http://web/: 200 OK Output: '],
+  [
+    'HTTP/1.1 502 Bad\r\n\r\n',
+    'critical: HTTP POST http://web/: 502 Bad (after a redirect to http://web/health/) Output: ',
+  ],
+  ['HTTP/1.1 404 Not Found\r\n\r\n', notFollowed],
+  [redirectTo('http://127.0.0.1/health/?again'), notFollowed],
+])("a container's check follows a redirect to another port on its own, where %j gives %j", async (last, expected) => {
+  const { requests, result } = await check([redirectTo('http://127.0.0.1/health/'), last], { staysOnTarget: true });
+  expect([requests[1], result]).toEqual([expect.stringMatching(/^GET \/health\/ /), expected]);
+});

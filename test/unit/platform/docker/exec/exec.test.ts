@@ -320,6 +320,7 @@ describe('a container without a shell', () => {
     ['redis-cli ping || exit 2', 1, 2, ['redis-cli', 'ping']],
     ['/probe "a || b"||exit 1 ', 7, 1, ['/probe', 'a || b']],
     ['/probe || exit 256', 1, 0, ['/probe']],
+    ['/probe now\n', 7, 7, ['/probe', 'now']],
   ])('%j maps the exit code %i to %i', async (script, code, exitCode, words) => {
     expect(await run(['/bin/sh', '-c', script], code)).toMatchObject({ exitCode });
     expect(commands).toEqual([words]);
@@ -332,6 +333,7 @@ describe('a container without a shell', () => {
     ['/bin/sh', 'probe "a || exit 2'],
     ['/bin/sh', String.raw`probe \|| exit 2`],
     ['/bin/sh', '|| exit 2'],
+    ['/bin/sh', 'probe\nother\n'],
     ['/busybox/sh', 'probe || exit 2'],
   ])('%s -c %j is run as it is written', async (shell, script) => {
     expect(await run([shell, '-c', script], 127)).toMatchObject({ exitCode: 127 });

@@ -144,7 +144,7 @@ describe('an invalid check is replaced by a critical one', () => {
   });
 });
 
-describe('a check that may not run is replaced by a warning', () => {
+describe('a check that may not run is replaced by a critical one', () => {
   const sidecar = { engine: { taskAddress: { ipv4: '10.5.0.7' } } };
   const inSidecar =
     'an ECS task sidecar cannot run commands in containers; use healthCheck in the task definition, or an HTTP, TCP or gRPC check';
@@ -166,11 +166,17 @@ describe('a check that may not run is replaced by a warning', () => {
     const output = `label SERVICE_CHECK_2_${kind}: the check does not run because ${reason}`;
     const mapping = mapChecks({ [`2_${kind}`]: 'probe' }, setup);
     expect(mapping).toMatchObject({
-      checks: [{ id: `${id}:note-2`, name: 'Disabled check', status: 'warning' }],
-      managed: [{ status: 'warning', output }],
-      warnings: [output],
+      checks: [{ id: `${id}:note-2`, name: 'Disabled check', status: 'critical' }],
+      managed: [{ status: 'critical', output }],
+      warnings: [`${output}; the check is registered as critical`],
     });
-    expect(explanationOf(mapping, `check ${id}:note-2`)).toEqual(['warning', output]);
+    for (const [other, health, checkId] of [
+      [{ TCP: 'true' }, {}, id],
+      [{}, { health: 'healthy' }, `${id}:health`],
+    ] as const) {
+      const beside = mapChecks({ [`2_${kind}`]: 'probe', ...other }, { ...setup, ...health });
+      expect(beside).toMatchObject({ checks: [{ id: checkId }], warnings: [output] });
+    }
   });
 
   test.each<[string, Setup['options'] & object, boolean]>([
@@ -187,13 +193,13 @@ describe('a check that may not run is replaced by a warning', () => {
 
 describe('a host or port in the value is ignored', () => {
   const takesPath = (scheme: string): string =>
-    ` takes a path, such as /health; the scheme, host and port in its value are ignored, and the path is requested from the service's address over ${scheme}`;
+    ` takes a path, such as /health; the scheme and host in its value are ignored, and the path is requested from the service's address over ${scheme}`;
   const ownAddress = (kind: string): string =>
     `: the address in the value is ignored, and the service's own address and port are checked; use SERVICE_CHECK_${kind}=true`;
   test.each<[string, string, path: string, message?: string]>([
     ['HTTPS', 'HTTP://db/up', '/up', takesPath('HTTPS')],
-    ['HTTP', ':81', '/', takesPath('HTTP')],
-    ['HTTP', '[::1]:81/up', '/up', takesPath('HTTP')],
+    ['HTTP', ':80', '/', takesPath('HTTP')],
+    ['HTTP', '[::1]:8080/up', '/up', takesPath('HTTP')],
     ['HTTP', 'localhost/up', '/up', takesPath('HTTP')],
     ['HTTP', 'Yes', '/Yes', ' takes a path, so /Yes is requested; use SERVICE_CHECK_HTTP=/'],
     ['HTTP', 'online', '/online'],
@@ -216,11 +222,19 @@ describe('a host or port in the value is ignored', () => {
     expect(mapChecks({ DOCKER: 'probe db:81' }).notes).toEqual([]);
   });
 
-  test('$SERVICE_PORT causes a note only in a command inside the container', () => {
-    expect(informationOf(mapChecks({ DOCKER: 'probe $SERVICE_PORT', '1_SCRIPT': 'probe $SERVICE_PORT' }))).toEqual([
-      'label SERVICE_CHECK_DOCKER: $SERVICE_PORT is the registered port 8080, but the port inside the container is 80; to connect there, write 80 in the command',
-    ]);
-  });
+  test.each(['http://localhost:9000/', ':81', '[::1]:81/up', 'https://user:secret@db:443'])(
+    'another port makes the check %s invalid',
+    (HTTP) => {
+      expect(mapChecks({ HTTP })).toMatchObject({
+        checks: [{ id: `${id}:note`, name: 'Invalid check', status: 'critical' }],
+        warnings: [
+          expect.stringMatching(
+            /^label SERVICE_CHECK_HTTP: the check cannot connect to port \d+, because the service has port 80;/,
+          ),
+        ],
+      });
+    },
+  );
 });
 
 describe('several checks', () => {
@@ -233,19 +247,12 @@ describe('several checks', () => {
       [`${id}:2`, undefined, undefined],
       [`${id}:9`, undefined, undefined],
       [`${id}:10`, undefined, undefined],
-      [`${id}:labels`, 'Unrecognized labels', 'warning'],
       [`${id}:health`, 'Docker HEALTHCHECK', 'passing'],
       [`${id}:container`, 'Container state', 'critical'],
     ]);
-    expect(mapping.managed.map(({ output }) => output)).toEqual([
-      unknown.join('\n'),
-      'healthy',
-      'the container is paused',
-    ]);
-    expect([explanationOf(mapping, `check ${id}:labels`), explanationOf(mapping, `check ${id}:container`)]).toEqual([
-      ['warning', unknown[0]],
-      ['critical', 'the container is paused'],
-    ]);
+    expect(mapping.managed.map(({ output }) => output)).toEqual(['healthy', 'the container is paused']);
+    expect(explanationOf(mapping, `check ${id}:container`)).toEqual(['critical', 'the container is paused']);
+    expect(mapping.warnings).toEqual(unknown);
     expect(explanationOf(mapping, 'check')).toBeUndefined();
   });
 
@@ -266,7 +273,7 @@ describe('several checks', () => {
     ['TCP', 'GRPC'],
     ['GRPC', 'DOCKER'],
     ['DOCKER', 'EXEC'],
-  ])('%s takes precedence over %s', (first, second) => {
+  ])('%s rather than %s has the ID without a number', (first, second) => {
     expect(explanationOf(mapChecks({ [second]: '5s', [first]: '5s' }), `check ${id}`)![1]).toBe(
       `label SERVICE_CHECK_${first}`,
     );

@@ -21,7 +21,7 @@ test.each<[Record<string, string>, object]>([
   [{ GRPC: '/shop.Cart', GRPC_SERVICE: 'other' }, { grpc: '10.99.0.10:8080/other' }],
   [{ HTTP: '/', HEADERS: '{"A":"1","B":["2","3"]}' }, { header: { A: ['1'], B: ['2', '3'] } }],
   [{ HTTP: '/', METHOD: 'post', HTTP_METHOD: 'head' }, { method: 'HEAD' }],
-  [{ HTTP: '[::1]:81?a=1' }, { http: 'http://10.99.0.10:8080/?a=1' }],
+  [{ HTTP: '[::1]:80?a=1' }, { http: 'http://10.99.0.10:8080/?a=1' }],
   [{ HTTPS: '/', TLS_SKIP_VERIFY: 'true' }, { tlsSkipVerify: true }],
   [
     { TCP: 'true', FAILURES_BEFORE_CRITICAL: '3', INITIAL_STATUS: 'Passing' },
@@ -29,7 +29,7 @@ test.each<[Record<string, string>, object]>([
   ],
   [
     { EXEC: 'probe ${SERVICE_PORT}0 $SERVICE_PORTS', SHELL: 'yes' },
-    { scriptArgs: ['/bin/sh', '-c', 'probe 80800 $SERVICE_PORTS'] },
+    { scriptArgs: ['/bin/sh', '-c', 'probe 800 $SERVICE_PORTS'] },
   ],
 ])('the labels %j give a check with %j', (options, check) => {
   expect(mapChecks(options).checks).toMatchObject([check]);
@@ -122,8 +122,8 @@ test('checks are explained and noted in the order of their registration', () => 
     SERVICE_CHECK_2_TCP: '81',
     SERVICE_CHECK_3_TTL: 'soon',
     SERVICE_CHECK_4_SCRIPT: 'probe',
-    SERVICE_CHECK_UNKNOWN: 'a',
     SERVICE_CHECK_HEALTH_STARTING: 'later',
+    SERVICE_CHECK_UNKNOWN: 'a',
   };
   const { services, notes } = map(
     { publish: { 80: ['8080'] }, labels, health: 'starting' },
@@ -131,7 +131,7 @@ test('checks are explained and noted in the order of their registration', () => 
     { note: 'The container is stopping' },
   );
   const explained = services[0]!.decisions.filter(({ what }) => what.startsWith('check '));
-  expect(explained.map(({ what }) => what.split(':').at(-1)).join(' ')).toBe('80 1 2 note-4 labels health container');
+  expect(explained.map(({ what }) => what.split(':').at(-1)).join(' ')).toBe('80 1 2 health container');
   expect(notes.map((note) => /SERVICE_\w+/.exec(note)![0])).toEqual(Object.keys(labels).slice(1));
 });
 

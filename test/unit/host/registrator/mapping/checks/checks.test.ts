@@ -1,7 +1,7 @@
 // Tests the checks that variables and labels define, including those that gliderlabs/registrator does not support.
 import { describe, expect, test } from 'vitest';
 import type { CheckDefinition } from '../../../../../../src/base/model/index.ts';
-import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../../../src/host/registrator/index.ts';
+import type { Mapping, RegistratorOptions } from '../../../../../../src/host/registrator/index.ts';
 import { needsShell, splitWords } from '../../../../../../src/base/lib/text/shell-words.ts';
 import { checkWords } from '../../../../../../src/host/registrator/mapping/checks/requested-checks.ts';
 import { type ContainerSpec, idOf, map } from '../../../../../helpers/components/registrator.ts';
@@ -106,10 +106,10 @@ describe('checks', () => {
   test('an IPv6 address in a check is enclosed in brackets', () => {
     expect(checks(['TCP=1'], { ip: '2001:db8::1' })[0]?.tcp).toBe('[2001:db8::1]:8080');
   });
-  test('if script checks are disabled, a warning check and a note explain why the script check does not run', () => {
+  test('if script checks are disabled, a critical check and a note explain why the script check does not run', () => {
     const mapping = mapped(['SCRIPT=true']);
     expect(mapping.services[0]?.managed).toEqual([
-      { checkId: `${id}:note`, status: 'warning', output: expect.stringContaining('enable_script_checks') },
+      { checkId: `${id}:note`, status: 'critical', output: expect.stringContaining('enable_script_checks') },
     ]);
     expect(mapping.services[0]?.definition.checks).toHaveLength(1);
     expect(mapping.notes[0]).toContain('enable_script_checks');
@@ -179,31 +179,24 @@ describe('the check that mirrors a Docker HEALTHCHECK', () => {
 });
 
 describe('unrecognized labels', () => {
-  const managedChecks = (...env: string[]): readonly ManagedCheck[] => map({ publish, env }).services[0]!.managed;
   test.each([
-    [['SERVICE_CHECK_HTPP=/health'], 'warning', 'unknown check type or option; did you mean SERVICE_CHECK_HTTP?'],
-    [['SERVICE_80_CHECK_2_TPC=1'], 'warning', 'did you mean SERVICE_80_CHECK_2_TCP?'],
-    [['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_RETRIES=3'], 'warning', 'SERVICE_CHECK_RETRIES: unknown check type'],
-    [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'use SERVICE_TEMPLATE_TAGS'],
-    [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'use SERVICE_80_NAME or SERVICE_80_IGNORE'],
-  ] as const)('the unrecognized setting %j causes a warning check on the service', (env, status, output) => {
-    expect(managedChecks(...env)).toEqual([
-      { checkId: `${id}:labels`, status, output: expect.stringContaining(output) },
-    ]);
+    ['SERVICE_CHECK_HTPP=/health', 'unknown check type or option; did you mean SERVICE_CHECK_HTTP?'],
+    ['SERVICE_80_CHECK_2_TPC=1', 'did you mean SERVICE_80_CHECK_2_TCP?'],
+    ['SERVICE_CHECK_RETRIES=3', 'SERVICE_CHECK_RETRIES: unknown check type'],
+    ['SERVICE_TEMPLATE_TAG=x', 'use SERVICE_TEMPLATE_TAGS'],
+    ['SERVICE_80_NAME_IGNORE=true', 'use SERVICE_80_NAME or SERVICE_80_IGNORE'],
+  ])('the unrecognized setting %s causes a warning, and leaves the checks as they are', (entry, warning) => {
+    const { services, warnings } = map({ publish, env: ['SERVICE_CHECK_HTTP=/path', entry] });
+    expect([services[0]!.definition.checks, warnings]).toEqual([[http], [expect.stringContaining(warning)]]);
   });
-  test('an unrecognized portolan.* label causes a warning check', () => {
-    const { services, notes } = map({ publish, labels: { 'portolan.check.intervall': '5s' } });
-    expect(services[0]?.managed[0]?.output).toContain('did you mean portolan.check.interval?');
-    expect(notes).toEqual([services[0]?.managed[0]?.output]);
+  test('an unrecognized portolan.* label causes a warning', () => {
+    const { warnings } = map({ publish, labels: { 'portolan.check.intervall': '5s' } });
+    expect(warnings).toEqual([expect.stringContaining('did you mean portolan.check.interval?')]);
   });
-  test('an unknown check key does not make a healthy service critical', () => {
-    const [service] = map({ publish, env: ['SERVICE_CHECK_HTPP=/'], health: 'healthy' }).services;
-    expect(service?.managed.map(({ status }) => status)).toEqual(['warning', 'passing']);
-  });
-  test('known keys and metadata cause no warning', () => {
+  test('known keys and metadata cause no such warning', () => {
     const env = checkWords.map((word) => `SERVICE_CHECK_3_${word.toUpperCase()}=1`);
-    const all = managedChecks(...env, 'SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
-    expect(all.map(({ checkId }) => checkId)).not.toContain(`${id}:labels`);
+    env.push('SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
+    expect(map({ publish, env }).warnings.join()).not.toContain('unknown');
   });
 });
 
@@ -298,13 +291,7 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(checks(['TCP=1'], {}, udp)).toEqual([]);
     expect(map({ ...udp, env: ['SERVICE_53_CHECK_TCP=1'] }).services[0]?.definition.checks).toHaveLength(1);
   });
-  test('SERVICE_CHECK_TCP and SERVICE_CHECK_UDP apply only to the ports of their protocol', () => {
-    const dns: ContainerSpec = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
-    const { services } = map({ ...dns, env: ['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_UDP=1'] });
-    const targets = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));
-    expect(targets).toHaveLength(2);
-    expect(targets).toContainEqual([{ tcp: undefined, udp: '10.99.0.10:53' }]);
-    expect(targets).toContainEqual([{ tcp: '10.99.0.10:53', udp: undefined }]);
+  test('SERVICE_CHECK_UDP does not apply to a TCP port', () => {
     const [service] = map({ publish, env: ['SERVICE_CHECK_UDP=1'] }).services;
     expect(service?.definition.checks).toEqual([]);
   });

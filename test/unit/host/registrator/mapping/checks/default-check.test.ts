@@ -28,7 +28,7 @@ describe('default_check', () => {
 describe('a host or port in the value of a check label', () => {
   test.each([
     ['http://localhost/health', '/health'],
-    ['HTTP://user:secret@other.test:9/health?full=1', '/health?full=1'],
+    ['HTTP://user:secret@other.test:80/health?full=1', '/health?full=1'],
     ['localhost:80/health', '/health'],
     ['localhost/health', '/health'],
     [':80', '/'],

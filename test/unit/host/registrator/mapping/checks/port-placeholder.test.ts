@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest';
 import { map } from '../../../../../helpers/components/registrator.ts';
 
-const note =
-  'label SERVICE_CHECK_DOCKER: $SERVICE_PORT is the registered port 7130, but the port inside the container is 8080; ' +
-  'to connect there, write 8080 in the command';
-
 test.each([
-  ['nc -z 127.0.0.1 $SERVICE_PORT', '7130', [note]],
-  ['nc -z 127.0.0.1 ${SERVICE_PORT}', '7130', [note]],
-  ['nc -z 127.0.0.1 $SERVICE_PORT', '8080', []],
-  ['nc -z $SERVICE_IP $SERVICE_PORT', '7130', []],
-  ['nc -z 127.0.0.1 $SERVICE_PORTS', '7130', []],
-])('the command %s with the host port %s has the notes %j', (command, hostPort, notes) => {
-  const labels = { SERVICE_CHECK_DOCKER: `${command} || exit 2` };
-  expect(map({ publish: { 8080: [hostPort] }, labels })).toMatchObject({ notes, warnings: [] });
+  ['DOCKER', 'nc -z 127.0.0.1 $SERVICE_PORT', 'nc -z 127.0.0.1 8080'],
+  ['2_EXEC', 'nc -z 127.0.0.1 ${SERVICE_PORT}', 'nc -z 127.0.0.1 8080'],
+  ['DOCKER', 'nc -z $SERVICE_IP $SERVICE_PORT', 'nc -z 10.99.0.10 7130'],
+  ['DOCKER', 'nc -z ${SERVICE_IP} $SERVICE_PORT', 'nc -z 10.99.0.10 7130'],
+  ['DOCKER', 'nc -z $SERVICE_IPS $SERVICE_PORT', '/bin/sh -c nc -z $SERVICE_IPS 8080'],
+  ['SCRIPT', 'nc -z 127.0.0.1 $SERVICE_PORT', 'sh -c nc -z 127.0.0.1 7130'],
+])('with -p 7130:8080, SERVICE_CHECK_%s=%s runs "%s"', (kind, command, expected) => {
+  const labels = { [`SERVICE_CHECK_${kind}`]: command };
+  const { services, notes } = map({ publish: { 8080: ['7130'] }, labels }, { scriptChecks: true });
+  expect([services[0]!.definition.checks![0]!.scriptArgs!.join(' '), notes]).toEqual([expected, []]);
 });

@@ -426,8 +426,10 @@ test('the ports of a Service Connect pause container count only if it publishes 
 });
 
 test('an ignored container gets warnings about the checks of a port that is registered as an exception', () => {
-  const labels = { SERVICE_IGNORE: 'yes', SERVICE_80_IGNORE: '', SERVICE_CHECK_DOCKER: 'probe || exit 1' };
-  expect(mapSetup({ ...web, labels }).warnings).toEqual([expect.stringContaining('keeps a failed service in DNS')]);
+  const labels = { SERVICE_IGNORE: 'yes', SERVICE_80_IGNORE: '', SERVICE_CHECK_TCP: '81' };
+  expect(mapSetup({ ...web, labels }).warnings).toEqual([
+    expect.stringContaining('the address in the value is ignored'),
+  ]);
 });
 
 describe('a port whose publication fails on an internal network', () => {
