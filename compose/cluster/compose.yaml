@@ -120,8 +120,7 @@ services:
       further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
-      # Exit code 1 would only be a warning, and DNS responses still include instances with a warning.
-      SERVICE_CHECK_DOCKER: wget -Y off -q -O /dev/null http://127.0.0.1:8080/ || exit 2
+      SERVICE_CHECK_DOCKER: wget -Y off -q -O /dev/null http://127.0.0.1:8080/
       SERVICE_CHECK_INTERVAL: 2s
       SERVICE_CHECK_TIMEOUT: 10s
     depends_on: &registered { client: { condition: service_healthy } }

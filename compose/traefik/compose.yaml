@@ -33,13 +33,11 @@ services:
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
       # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
-      # `default_check` removes an instance from Traefik when nothing listens on its port.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           tags_from_labels = ["traefik."]
           name_from        = "compose-project"
-          default_check    = "tcp"
           label_selector   = "${EXAMPLE_WEB_PORT:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_WEB_PORT:-true}"
         }
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
@@ -79,6 +77,7 @@ services:
     ports: ["80"] # Docker chooses a free host port for each replica.
     labels:
       further-copy: ${EXAMPLE_WEB_PORT:+true}
+      SERVICE_CHECK_HTTP: / # Traefik gets only the instances that pass their checks.
       traefik.enable: "true"
       traefik.http.routers.shop.rule: Host(`shop.test`)
       traefik.http.routers.shop.entrypoints: web,intranet
