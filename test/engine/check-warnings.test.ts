@@ -1,4 +1,4 @@
-// Applies the labels that the warnings of `ps` suggest, and tests that each check then follows its process.
+// Tests that common commands follow their process without a warning, and applies the label that a warning suggests.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -63,21 +63,14 @@ describe.skipIf(engineSkipReason({ own: true })).each([false, true])('with resid
 
   test.each([
     ['exit', 'wget -q -O /dev/null http://127.0.0.1/health || exit 1'],
-    ['true', 'wget -q -O /dev/null http://127.0.0.1/health || true'],
-    ['pgrep', 'pgrep -f httpd || exit 2'],
-    ['redirected', 'pgrep -f httpd >/dev/null || exit 2'],
-    ['grep', 'ps aux | grep -q httpd'],
-  ])('%s: "%s" keeps a dead service in DNS, and its correction does not', async (name, command) => {
-    await run(name, 'SERVICE_REGISTER=true', `SERVICE_CHECK_DOCKER=${command}`);
-    await waitForDns(name, 1);
-    const corrected = /; use "(.*?)"/.exec((await ps(name)).text)?.[1];
-    expect(corrected).toMatch(/^SERVICE_CHECK_DOCKER=/);
-    await engine.docker('rm', '-f', name);
-    await expectToFollowProcess(`${name}-corrected`, 'SERVICE_REGISTER=true', corrected!);
+    ['pgrep', 'pgrep -f httpd'],
+    ['grep', "ps aux | grep -q '[h]ttpd'"],
+  ])('%s: "%s" takes a dead service out of DNS', async (name, command) => {
+    await expectToFollowProcess(name, 'SERVICE_REGISTER=true', `SERVICE_CHECK_DOCKER=${command}`);
   });
 
   test('the check of a container without a port runs with the suggested label', async () => {
-    const check = 'SERVICE_CHECK_DOCKER=pgrep httpd || exit 2';
+    const check = 'SERVICE_CHECK_DOCKER=pgrep httpd';
     await run('worker', check);
     const { code, text } = await ps('worker');
     const added = /add the label (\w+=\w+)/.exec(text)?.[1];

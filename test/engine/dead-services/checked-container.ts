@@ -27,7 +27,7 @@ const kinds = {
   udp: { protocol: 'udp', labels: ['CHECK_UDP=true'] },
   http: { protocol: 'http', labels: ['CHECK_HTTP=/'] },
   grpc: { protocol: 'grpc', labels: ['CHECK_GRPC=true'] },
-  command: { protocol: 'http', labels: [`CHECK_DOCKER=${probe} || exit 2`, `CHECK_INTERVAL=${commandIntervalMs}ms`] },
+  command: { protocol: 'http', labels: [`CHECK_DOCKER=${probe}`, `CHECK_INTERVAL=${commandIntervalMs}ms`] },
   healthcheck: { protocol: 'http', labels: ['CHECK_HEALTH=true'] },
 } as const satisfies Record<string, Kind>;
 

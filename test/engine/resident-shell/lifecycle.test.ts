@@ -61,6 +61,23 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a reside
     expect(await run()).toMatchObject({ exitCode: 0 });
   });
 
+  test('ends at the stop signal of a container that waits for all other processes, but not at SIGHUP', async () => {
+    // `kill -0 -1` succeeds while any other process exists. The pause lets a new shell start, if one would.
+    const onStop = 'kill $!; wait; sleep 1; while kill -0 -1; do sleep 0.1; done; exit 0';
+    const entryPoint = `trap : HUP; trap '${onStop}' USR1; sleep 1000000 & while :; do wait; done`;
+    const id = await docker.run('--stop-signal=SIGUSR1', 'acme/plain', 'sh', '-c', entryPoint);
+    const run = await new CheckedContainer(docker, id).residentCommand('true');
+    await docker.docker('kill', '--signal=HUP', id);
+    expect([await run(), await run()]).toMatchObject([{ by: 'shell' }, { by: 'shell' }]);
+    const stopped = docker.docker('stop', '--timeout=30', id);
+    await waitUntil('the end of the shell', async () => (await run().catch(() => undefined))?.by !== 'shell');
+    expect((await run().catch(() => undefined))?.by).not.toBe('shell');
+    await stopped;
+    expect(await docker.docker('inspect', '--format={{.State.ExitCode}}', id)).toBe('0');
+    await docker.api.start(id);
+    await waitUntil('a shell in the next run', async () => (await run()).by === 'shell');
+  });
+
   test('leaves a background child running, and keeps its output out of other runs', { tags: 'release' }, async () => {
     const id = await docker.run('acme/plain');
     const container = new CheckedContainer(docker, id);

@@ -137,6 +137,7 @@ export function map(
     readonly podman?: boolean;
     readonly imageTags?: readonly string[];
     readonly everHealthy?: boolean;
+    readonly hasShell?: boolean;
     readonly note?: string;
     readonly networks?: NonNullable<ContainerFacts['networks']>;
     readonly task?: NonNullable<ContainerFacts['task']>;

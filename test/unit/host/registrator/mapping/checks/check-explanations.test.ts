@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { stoppedHealthcheckNote } from '../../../../../../src/base/lib/index.ts';
 import { isContainerCheckId } from '../../../../../../src/host/registrator/index.ts';
 import { idOf } from '../../../../../helpers/components/registrator.ts';
-import { explanationOf, informationOf, listOf, mapSetup, type Setup, web } from '../support.ts';
+import { explanationOf, listOf, mapSetup, type Setup, web } from '../support.ts';
 
 const id = 'service:web';
 const target = '10.99.0.10:8080';
