@@ -49,9 +49,9 @@ export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
   'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':
-    'Run a command inside the container. Exit code 0 is passing, 1 is a warning, and any other code is critical. `cmd || exit 2` makes every failure critical, and also works in an image without a shell.',
+    'Run a command inside the container. Exit code 0 is passing, and any other code is critical.',
   'SERVICE_CHECK_SCRIPT=cmd':
-    "Runs a command on the agent's host or in the agent's container. Requires `enable_script_checks`.",
+    "Runs a command on the agent's host or in the agent's container. Exit code 0 is passing, 1 is a warning, and any other code is critical. Requires `enable_script_checks`.",
   'SERVICE_CHECK_CMD=cmd':
     "Like `SERVICE_CHECK_SCRIPT`, but runs the command through gliderlabs' `check-cmd`, which must be on the `PATH`.",
   'SERVICE_CHECK_TTL=30s': 'Becomes critical if the application does not report its status within this time.',
