@@ -35,7 +35,8 @@ test('Latin-1 is refused, except around the blocks of a PEM file', () => {
   expect(decodePem(bytes)).toContain(pem);
 });
 
-test('a PEM file may end with a zero byte', () => {
+test('a zero byte is refused, except after the blocks of a PEM file', () => {
+  expect(() => decodeText(Buffer.from(`${pem}\0`))).toThrow('Save it as UTF-8 without zero bytes');
   expect(decodePem(Buffer.from(`${pem}\0`))).toContain(pem);
 });
 
