@@ -1,5 +1,6 @@
 /** Sets the gauges that describe the agent's health. They are the basis of the alert rules in deploy/alerts.yaml. */
 import { type Clock, type Metrics, problemKinds } from '../base/interfaces/index.ts';
+import { withoutUnusedPorts } from '../views/index.ts';
 import type { KnownServers } from './cluster/known-servers.ts';
 import type { ClusterRole } from './cluster/role.ts';
 import type { LocalState } from './local/local-state.ts';
@@ -30,7 +31,9 @@ export function setHealthGauges(
   metrics.gauge(['agent', 'services'], state.services.size);
 
   const checks = new Map(['passing', 'warning', 'critical'].map((status) => [status, 0]));
-  for (const { check } of state.checks.values()) checks.set(check.Status, (checks.get(check.Status) ?? 0) + 1);
+  const counted = withoutUnusedPorts(Array.from(state.checks.values(), ({ check }) => check));
+  for (const { Status } of counted) checks.set(Status, (checks.get(Status) ?? 0) + 1);
+  checks.set('unused', state.checks.size - counted.length);
   for (const [status, count] of checks) metrics.gauge(['agent', 'checks'], count, [{ name: 'status', value: status }]);
 
   for (const { setting, notAfterMs } of certificates.current) {

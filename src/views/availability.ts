@@ -3,7 +3,7 @@ import { nameSubject } from '../base/interfaces/index.ts';
 import { mayBelongTo } from '../base/lib/index.ts';
 import type { AgentProblem, CheckServiceNode, VirtualAddress } from '../base/model/index.ts';
 import { isHealthy, type State } from './health-states.ts';
-import { healthOf } from './instance-health.ts';
+import { healthOf, unusedLabel } from './instance-health.ts';
 
 /** The name of each state of a service, with problems first. */
 export const availabilityNames = {
@@ -21,10 +21,15 @@ export interface Availability {
   readonly detail: string;
   /** Set if all containers of a deployed service were stopped on purpose. */
   readonly isStopped?: true;
+  /** Set if the port of every instance is unused. */
+  readonly isUnused?: true;
 }
 
 /** The numbers of a service's instances in each state. The remaining instances are passing. */
-type InstanceCounts = Readonly<Record<'all' | 'critical' | 'warning' | 'stopping' | 'unchecked', number>>;
+interface InstanceCounts extends Readonly<Record<'all' | 'critical' | 'warning' | 'stopping' | 'unchecked', number>> {
+  /** Those of `stopping` whose port is unused. */
+  readonly unused?: number;
+}
 
 /**
  * A service is unavailable if lookups return no instance, and degraded if some instances fail. Maintenance is intended,
@@ -37,7 +42,8 @@ function stateOfCounts({ all, critical, warning, stopping, unchecked }: Instance
 }
 
 export function availabilityOf(counts: InstanceCounts): Availability {
-  const { all, critical, warning, stopping, unchecked } = counts;
+  const { all, critical, warning, stopping, unchecked, unused = 0 } = counts;
+  if (unused > 0 && unused >= all) return { state: 'stopping', label: unusedLabel, detail: '', isUnused: true };
   const state = stateOfCounts(counts);
   const healthy = all - critical - warning - stopping;
   const withoutCheck = state === 'passing' && unchecked > 0 ? `${unchecked} of ${all} without a check` : '';
@@ -47,14 +53,15 @@ export function availabilityOf(counts: InstanceCounts): Availability {
 
 /** @param instances All instances of one service. */
 export function availabilityOfInstances(instances: readonly CheckServiceNode[]): Availability {
-  const states = instances.map(({ Checks, Service }) => healthOf(Checks, Service.ID).state);
-  const of = (wanted: State): number => states.filter((state) => state === wanted).length;
+  const healths = instances.map(({ Checks, Service }) => healthOf(Checks, Service.ID));
+  const of = (wanted: State): number => healths.filter(({ state }) => state === wanted).length;
   return availabilityOf({
-    all: states.length,
+    all: healths.length,
     critical: of('critical'),
     warning: of('warning'),
     stopping: of('stopping'),
     unchecked: of('unchecked'),
+    unused: healths.filter(({ isUnused }) => isUnused).length,
   });
 }
 

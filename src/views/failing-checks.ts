@@ -1,6 +1,7 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
 import { groupBy } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
+import { reportsStart } from './check-text.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
 export interface FailingChecks {
@@ -13,6 +14,8 @@ export interface FailingChecks {
 export interface FailingInstance extends DisplayedHealth {
   readonly node: string;
   readonly service: string;
+  /** Set if its HEALTHCHECK is in its start period. */
+  readonly awaitsHealthcheck?: true;
 }
 
 /** @param checks The checks that are critical or have a warning. */
@@ -25,6 +28,7 @@ export function failingChecks(checks: readonly HealthCheck[]): FailingChecks {
     ...healthOf(own),
     node: own[0]!.Node,
     service: own[0]!.ServiceName,
+    ...(own.some(reportsStart) && { awaitsHealthcheck: true as const }),
   }));
   const ofNodes = groupBy(
     checks.filter(({ ServiceID }) => ServiceID === ''),

@@ -5,8 +5,9 @@ import { exitFindings } from './findings/container-findings.ts';
 import { faultLabelOf } from './findings/deployed-findings.ts';
 import { type HasSuccessor, successorsIn } from './findings/replacements.ts';
 import { count } from './format.ts';
-import { hasNoResult, isStarting } from './instance-health.ts';
+import { hasFailed, isStarting } from './instance-health.ts';
 import { serviceMaintenanceIn } from './maintenance-notes.ts';
+import { withoutUnusedPorts } from './port-waits.ts';
 
 export interface FailingContainer {
   readonly node: string;
@@ -99,6 +100,6 @@ function currentFault(
     isStarting(checks) ||
     serviceMaintenanceIn(checks) !== undefined ||
     checks.some(({ Output }) => stateNoteKindOf(Output) === 'stopping');
-  const fails = checks.some(({ Status, Output }) => Status === 'critical' && !hasNoResult(Status, Output));
+  const fails = withoutUnusedPorts(checks).some(hasFailed);
   return fails && !isExcused ? 'check-failing' : undefined;
 }

@@ -12,8 +12,8 @@ import { exitFindings } from './findings/container-findings.ts';
 import { memoryFindings } from './findings/memory-findings.ts';
 import type { HasSuccessor } from './findings/replacements.ts';
 import { capitalize, portText, formatFullList } from './format.ts';
-import { bySeverity, type State, stateName, worstOf } from './health-states.ts';
-import { type DisplayedHealth, healthOf, shownStateOf } from './instance-health.ts';
+import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
+import { type DisplayedHealth, healthOf, passesChecks, shownStateOf } from './instance-health.ts';
 import type { StatusEvent } from './service-changes.ts';
 import { stateChangeTimes } from './state-change-times.ts';
 
@@ -281,9 +281,13 @@ const notInCatalog: Skipped = {
 
 /** Returns the state by which a row is sorted. A healthy row with a warning ranks like a check with a warning. */
 export function severityOf({ health, warnings, unverified }: HostRow): State {
-  const state = shownStateOf(health);
+  const state = health.isUnused ? 'unchecked' : shownStateOf(health);
   return warnings.length > 0 || unverified !== undefined ? worstOf([state, 'warning']) : state;
 }
+
+/** Returns whether a row leaves the exit code of `ps` at 0. */
+export const isPassingRow = ({ state, health, checks, nodeChecks }: HostRow): boolean =>
+  health.isUnused ? passesChecks([...checks, ...nodeChecks]) : isHealthy(state);
 
 /** Returns the first warning of a row and the number of further ones, or "" if it has none. */
 export function summarizeWarnings({ warnings, unverified }: HostRow): string {

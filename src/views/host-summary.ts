@@ -16,12 +16,13 @@ export function countMisconfigured({ rows }: HostView): number {
 }
 
 /** Counts the rows of {@link rowsOfOthers} by their state. */
-export function countStates(view: HostView): Readonly<Record<State | 'starting', number>> {
+export function countStates(view: HostView): Readonly<Record<State | 'starting' | 'unused', number>> {
   const rows = rowsOfOthers(view);
-  const started = rows.filter(({ health }) => !health.isStarting);
-  const of = (state: State): number => started.filter((line) => line.state === state).length;
+  const others = rows.filter(({ health }) => !health.isStarting && !health.isUnused);
+  const of = (state: State): number => others.filter((line) => line.state === state).length;
   return {
-    starting: rows.length - started.length,
+    starting: rows.filter(({ health }) => health.isStarting).length,
+    unused: rows.filter(({ health }) => health.isUnused).length,
     critical: of('critical'),
     warning: of('warning'),
     none: of('none'),
@@ -60,7 +61,7 @@ export function leadingProblemOf(view: HostView): { readonly text: string; reado
  * @param isEngineDown Whether the containers cannot be listed. An empty list then proves nothing.
  */
 export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDown = false): string {
-  const { starting, stopping, passing, unchecked } = countStates(view);
+  const { starting, stopping, unused, passing, unchecked } = countStates(view);
   const { rows, failing, hasFindings } = view;
   if (rows.length === 0 && failing.length === 0) {
     if (isEngineDown) return 'The containers are unknown.';
@@ -78,6 +79,7 @@ export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDo
   const intended = [
     ...clause(starting, 'instance is starting', 'instances are starting'),
     ...clause(stopping, 'instance is in maintenance', 'instances are in maintenance'),
+    ...clause(unused, 'instance has an unused port', 'instances have an unused port'),
   ];
   return [problems, healthy, intended]
     .flatMap((clauses) => (clauses.length === 0 ? [] : `${formatFullList(clauses)}.`))

@@ -1,22 +1,35 @@
 /** Derives the displayed health of an instance from its checks. */
+import { portWaitOf } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
 import { checkTypeName, reportsStart, summarizeOutput } from './check-text.ts';
 import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
+import { followsPortWait, portWaitIn, withoutUnusedPorts } from './port-waits.ts';
 
 export interface DisplayedHealth {
-  /** `stopping` stands for a drain or maintenance mode, which is intended and therefore not shown as a failure. */
+  /** `stopping` stands for a drain, maintenance mode or an unused port. The instance gets no calls, but has not failed. */
   readonly state: State;
   readonly label: string;
   /** The cause in one line, or "". */
   readonly line: string;
   /** Set if the instance is critical only because its container is starting, which is not shown as a failure. */
   readonly isStarting?: true;
+  /** Set if the state is `stopping` because nothing listens on a port that the container need not serve. */
+  readonly isUnused?: true;
 }
 
 /** Returns the state that decides the colour and the symbol. A start is intended, as maintenance is. */
 export const shownStateOf = (health: Pick<DisplayedHealth, 'state' | 'isStarting'>): State =>
   health.isStarting ? 'stopping' : health.state;
+
+/** An unused port is permanent and needs no attention, so it is sorted with the healthy instances. */
+export const sortedStateOf = ({ state, isUnused }: Pick<DisplayedHealth, 'state' | 'isUnused'>): State =>
+  isUnused ? 'unchecked' : state;
+
+export const isInMaintenance = ({ state, isUnused }: Pick<DisplayedHealth, 'state' | 'isUnused'>): boolean =>
+  state === 'stopping' && !isUnused;
+
+export const unusedLabel = 'unused';
 
 /** The ID of the service that the leader registers for each server. */
 export const serverServiceId = 'consul';
@@ -31,14 +44,25 @@ export const isAgentCheck = ({ CheckID }: HealthCheck): boolean => CheckID === '
 export const hasNoResult = (status: string | undefined, output: string | undefined): boolean =>
   status === 'critical' && output === '';
 
+/** Returns whether a check is critical and has a result. The wait for a port has its result in its name. */
+export const hasFailed = (check: HealthCheck): boolean =>
+  check.Status === 'critical' && (check.Output !== '' || portWaitOf(check) !== undefined);
+
 export const isNodeDown = (checks: readonly HealthCheck[]): boolean =>
   checks.some((check) => isAgentCheck(check) && check.Status === 'critical');
 
-/** Sorts by severity, with the checks of the service before those of its node. */
+/** Sorts by severity, with the checks of the service before those of its node, and causes before their effects. */
 export function sortChecks(checks: readonly HealthCheck[]): readonly HealthCheck[] {
   const isNodeCheck = ({ ServiceID }: HealthCheck): number => Number(ServiceID === '');
+  const isWaiting = portWaitIn(checks) !== undefined;
+  // Any other failure can be the reason why the port is closed.
+  const effectRank = (check: HealthCheck): number =>
+    isWaiting && followsPortWait(check) ? 2 : Number(portWaitOf(check) !== undefined);
   return [...checks].sort(
-    (a, b) => bySeverity(stateOf(a.Status), stateOf(b.Status)) || isNodeCheck(a) - isNodeCheck(b),
+    (a, b) =>
+      bySeverity(stateOf(a.Status), stateOf(b.Status)) ||
+      isNodeCheck(a) - isNodeCheck(b) ||
+      effectRank(a) - effectRank(b),
   );
 }
 
@@ -51,7 +75,10 @@ export function healthOf(checks: readonly HealthCheck[], serviceId = ''): Displa
     const label = { drain: 'drained', service: 'maintenance', node: 'node maintenance' }[maintenance.kind];
     return { state: 'stopping', label, line: maintenance.reason };
   }
-  const [worst] = sortChecks(checks);
+  const [worst] = sortChecks(withoutUnusedPorts(checks));
+  const unused = checks.find((check) => portWaitOf(check) === 'unused');
+  if (unused !== undefined && worst?.Status !== 'critical')
+    return { state: 'stopping', label: unusedLabel, line: summarizeOutput(unused), isUnused: true };
   // An instance whose only checks are passing node checks is shown as unchecked, because those checks do not test the
   // service. The `consul` service is an exception, because it represents the server itself.
   const isUnchecked = worst?.ServiceID === '' && stateOf(worst.Status) === 'passing' && serviceId !== serverServiceId;
@@ -65,13 +92,21 @@ export function healthOf(checks: readonly HealthCheck[], serviceId = ''): Displa
   return { state, label: stateName(state), line };
 }
 
-/** Docker also reports `starting` in a restart loop, so a failed check of the container's state or its node prevails. */
+/**
+ * Returns whether a HEALTHCHECK or the wait for a port is in its start period. A closed port is expected during both.
+ * They also begin again in a restart loop, so a failed check of the container's state or its node prevails.
+ */
 export function isStarting(checks: readonly HealthCheck[]): boolean {
-  const hasOtherCause = checks.some(
+  const others = checks.filter((check) => portWaitOf(check) === undefined);
+  const hasOtherCause = others.some(
     (check) => check.Status === 'critical' && !reportsStart(check) && (!check.ServiceID || checkTypeName(check) === ''),
   );
-  return !hasOtherCause && checks.some(reportsStart);
+  return !hasOtherCause && (checks.some(reportsStart) || checks.some((check) => portWaitOf(check) === 'starting'));
 }
+
+/** Returns whether all checks pass, apart from those that an unused port makes critical. */
+export const passesChecks = (checks: readonly HealthCheck[]): boolean =>
+  withoutUnusedPorts(checks).every(({ Status }) => stateOf(Status) === 'passing');
 
 /** Returns whether DNS responses and `?passing` queries can include an instance in this state. */
 export const isDiscoverable = (state: State): boolean => state !== 'critical' && state !== 'stopping';

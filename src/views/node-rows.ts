@@ -53,7 +53,10 @@ export function nodeRows(input: {
 }): readonly NodeRow[] {
   const { nodes, members, failing, leader } = input;
   const memberByName = new Map(members?.map((member) => [member.Name, member]));
-  const failures = groupBy(failing.instances, ({ node }) => node);
+  const failures = groupBy(
+    failing.instances.filter(({ isUnused }) => !isUnused),
+    ({ node }) => node,
+  );
   const containersOn = groupBy(input.failingContainers ?? [], ({ node }) => node);
   const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
     const member = memberByName.get(name);

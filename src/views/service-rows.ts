@@ -12,8 +12,8 @@ import type { FailingChecks, FailingInstance } from './failing-checks.ts';
 import { containerFindings } from './findings/container-findings.ts';
 import type { ContainerFinding } from './findings/finding.ts';
 import { count, formatList } from './format.ts';
-import { bySeverity, isHealthy } from './health-states.ts';
-import { healthOf, isNodeDown, shownStateOf } from './instance-health.ts';
+import { bySeverity, isHealthy, type State } from './health-states.ts';
+import { healthOf, isNodeDown, shownStateOf, sortedStateOf } from './instance-health.ts';
 
 export interface ServiceRow extends Availability {
   readonly name: string;
@@ -42,10 +42,18 @@ export function serviceRows(
   const rows = services.map((service): ServiceRow => {
     const { Name, Tags, Nodes, Instances, Critical, Warning, Unchecked } = service;
     const failures = byService.get(Name) ?? [];
-    // The summary counts instances in maintenance mode as critical. It can be older or newer than the checks.
+    // The summary counts instances in maintenance mode or with an unused port as critical. It can be older or newer than the checks.
     const stopping = Math.min(Critical, failures.filter(({ state }) => state === 'stopping').length);
     const critical = Critical - stopping;
-    const availability = availabilityOf({ all: Instances, critical, warning: Warning, stopping, unchecked: Unchecked });
+    const unused = Math.min(stopping, failures.filter(({ isUnused }) => isUnused).length);
+    const availability = availabilityOf({
+      all: Instances,
+      critical,
+      warning: Warning,
+      stopping,
+      unchecked: Unchecked,
+      unused,
+    });
     const worstState = critical > 0 ? 'critical' : Warning > 0 ? 'warning' : 'stopping';
     const candidates = failures.filter(({ state }) => state === worstState);
     const worst = candidates.find(({ isStarting }) => !isStarting) ?? candidates[0];
@@ -63,14 +71,13 @@ export function serviceRows(
       line: degraded ? failedCallsText : isHealthy(availability.state) ? '' : line,
     };
   });
-  return [...missingServiceRows(services, reports), ...rows].sort((a, b) =>
-    bySeverity(shownStateOf(a), shownStateOf(b)),
-  );
+  const rankOf = (row: ServiceRow): State => sortedStateOf({ ...row, state: shownStateOf(row) });
+  return [...missingServiceRows(services, reports), ...rows].sort((a, b) => bySeverity(rankOf(a), rankOf(b)));
 }
 
-function describeFailure({ node, label, line, isStarting }: FailingInstance): string {
+function describeFailure({ node, label, line, isStarting, awaitsHealthcheck }: FailingInstance): string {
   // The probes of a start period are expected to fail.
-  return `${node}: ${isStarting ? 'its HEALTHCHECK has not passed yet' : line || label}`;
+  return `${node}: ${isStarting && awaitsHealthcheck ? 'its HEALTHCHECK has not passed yet' : line || label}`;
 }
 
 function describeFailingNodes(

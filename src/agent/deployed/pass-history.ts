@@ -1,7 +1,8 @@
 /** Remembers which containers have ever passed, so that a repeated deployment does not accept one that it has rejected. */
-import type { ContainerVerdict } from '../../base/lib/index.ts';
+import { type ContainerVerdict, portWaitOf } from '../../base/lib/index.ts';
 import type { HealthCheck } from '../../base/model/index.ts';
 import { type ContainerExplanation, stableRunMs } from '../../host/registrator/index.ts';
+import { withoutUnusedPorts } from '../../views/index.ts';
 
 interface Passes {
   /** Each of these two is undefined until the container has been seen with such a check. */
@@ -50,7 +51,11 @@ export class PassHistory {
     // Only deployed containers are assessed regularly, so the pass of another one could be missed.
     if (state !== 'running' || deployment === undefined || deployment.createdMs < this.#sinceMs) return;
     const passes = this.#passes.get(id) ?? {};
-    if (checks.length > 0) passes.checks ||= checks.every(({ Status }) => Status === 'passing');
+    // The wait for a port disappears instead of passing, and an alias check only repeats the others.
+    const tests = withoutUnusedPorts(checks).filter((it) => portWaitOf(it) === undefined && it.Type !== 'alias');
+    if (tests.length > 0) passes.checks ||= tests.every(({ Status }) => Status === 'passing');
+    // A command never runs once its port has turned out to be unused.
+    else if (checks.length > 0 && passes.checks === false) delete passes.checks;
     if (deployment.health !== undefined) passes.healthcheck ||= deployment.health === 'healthy';
     this.#passes.set(id, passes);
   }

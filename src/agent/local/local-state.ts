@@ -3,7 +3,7 @@
  * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { caveatOf } from '../../base/lib/index.ts';
+import { caveatOf, portWaitOf } from '../../base/lib/index.ts';
 import type { Clock, Random, Timer } from '../../base/interfaces/index.ts';
 import type { CheckDefinition, HealthCheck, NodeService } from '../../base/model/index.ts';
 import { OrderedMap } from '../../cluster/state/index.ts';
@@ -239,6 +239,11 @@ export class LocalState {
     if (!previous && check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-started', check });
     else if (previous?.check.Status !== check.Status)
       this.#onEvent({ kind: 'check-set', check, before: previous?.check });
+    else if (portWaitOf(previous.check) !== portWaitOf(check)) {
+      // The state of the wait for a port is in the check's name, by which the timeline identifies a check.
+      this.#onEvent({ kind: 'check-set', check, before: undefined });
+      this.#onEvent({ kind: 'check-removed', check: previous.check });
+    }
     this.#changed(true, check.ServiceID);
   }
 

@@ -11,8 +11,8 @@ import {
   type Finding,
   type HostView,
   isAgentCheck,
-  isHealthy,
   isNodeDown,
+  isPassingRow,
   isRevoked,
   reportedHostView,
   successorsIn,
@@ -69,7 +69,7 @@ export function isClusterPassing(cluster: Cluster, nowMs: number, needsInstance:
   const hosts = hostsOf(cluster);
   return (
     (!needsInstance || hosts.some(({ view }) => hasInstance(view))) &&
-    hosts.every(({ view, isDown }) => !isDown && view.rows.every(({ state }) => isHealthy(state))) &&
+    hosts.every(({ view, isDown }) => !isDown && view.rows.every(isPassingRow)) &&
     datacenterFindings(cluster.instances, cluster.reports, nowMs).every(({ severity }) => severity === 'warning')
   );
 }

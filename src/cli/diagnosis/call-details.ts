@@ -174,7 +174,7 @@ function describeHealth(
 ): string {
   const isQuoted = findings.some(
     ({ code, node, container }) =>
-      (code === 'check_failing' || code === 'restart_loop') &&
+      (code === 'check_failing' || code === 'restart_loop' || code === 'port_unused') &&
       node === instance.Node.Node &&
       container === target.container?.name,
   );

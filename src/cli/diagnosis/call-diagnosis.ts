@@ -40,8 +40,11 @@ import { type Call, type CallTrace, traceCall } from './trace/trace-call.ts';
 
 export interface CallDiagnosis extends Diagnosis {
   readonly details: CallDetails;
-  /** `unused` means that the instances get calls, but that nothing listens on their port. */
-  readonly port: 'open' | 'unused' | undefined;
+  /**
+   * `closed` means that the instances get calls, but that nothing listens on their port. `unused` means that their
+   * agents have found that port unused, and keep them out of DNS.
+   */
+  readonly port: 'open' | 'closed' | 'unused' | undefined;
 }
 
 interface Outcome {
@@ -69,14 +72,16 @@ export async function diagnoseCall(agent: AgentClient, call: Call, options: Trac
     showsLogs,
     nowMs: options.system.clock.wallMs(),
   });
-  const port = result === 'connect' ? 'open' : hasUnusedPort(trace) ? 'unused' : undefined;
+  const port = result === 'connect' ? 'open' : closedPortOf(trace);
   return { verdict, hasFailed, port, ...explained, ...callDetails(trace, findings, result === 'connect', nowMs) };
 }
 
-function hasUnusedPort({ instances }: CallTrace): boolean {
-  const isUnused = ({ isUsed, attempt, target }: TracedInstance): boolean =>
+function closedPortOf({ instances }: CallTrace): CallDiagnosis['port'] {
+  if (instances.length === 0) return undefined;
+  if (instances.every(({ health }) => health.isUnused)) return 'unused';
+  const isClosed = ({ isUsed, attempt, target }: TracedInstance): boolean =>
     isUsed && isRejected(attempt) && target.sockets?.error === '' && !listensOn(target, target.port);
-  return instances.length > 0 && instances.every(isUnused);
+  return instances.every(isClosed) ? 'closed' : undefined;
 }
 
 function firstFailure(trace: CallTrace, nowMs: number): Outcome | undefined {

@@ -4,9 +4,12 @@ import {
   bySeverity,
   faultLabelOf,
   type HostRow,
+  portWaitIn,
   severityOf,
   type State,
   stateName,
+  unusedLabel,
+  withoutUnusedPorts,
   worstOf,
 } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
@@ -39,9 +42,15 @@ export function toVerdictRows({ view, containers }: Pick<Host, 'view' | 'contain
   const listed = new Set(view.rows.map(({ container }) => container?.id));
   const others = containers.filter(({ id, compose }) => compose !== undefined && !listed.has(id));
   return [
-    ...view.rows.map(toJsonRow),
+    ...view.rows.map(toVerdictRow),
     ...others.map(({ name, verdict }) => ({ container: name, address: null, verdict })),
   ];
+}
+
+/** The planner takes any critical check for a failure, and connects to each private port whose checks pass. */
+function toVerdictRow(row: HostRow): object {
+  if (portWaitIn(row.checks) !== 'unused') return toJsonRow(row);
+  return { ...toJsonRow({ ...row, checks: withoutUnusedPorts(row.checks) }), privateTo: undefined };
 }
 
 function rowOfBroken({ name, image, project, state, startedMs, exitedMs, exitCode, fault }: DeployedContainer): object {
@@ -63,8 +72,17 @@ function rowOfBroken({ name, image, project, state, startedMs, exitedMs, exitCod
   };
 }
 
+/**
+ * A service without a check is `passing`, because scripts expect that state for every discoverable service. They can
+ * recognize it by its empty `checks`. Maintenance mode is a critical check, and is reported as such.
+ */
+function jsonStateOf({ state, health }: HostRow): string {
+  if (health.isUnused) return unusedLabel;
+  return state === 'unchecked' ? 'passing' : state === 'stopping' ? 'critical' : stateName(state);
+}
+
 export function toJsonRow(line: HostRow): object {
-  const { container, port, state, since, checks, skipped } = line;
+  const { container, port, since, checks, skipped } = line;
   const { clusterPort, privateTo } = readServiceMeta(metaOf(line));
   return {
     container: container?.name ?? null,
@@ -76,10 +94,7 @@ export function toJsonRow(line: HostRow): object {
     ...(clusterPort !== undefined && { clusterPort }),
     ...(privateTo && { privateTo }),
     tags: tagsOf(line),
-    // A service without a check is reported as `passing`, because scripts expect that state for every discoverable
-    // service. Scripts can recognize such a service by its empty `checks` list.
-    // Maintenance mode is a critical check, and is reported as such.
-    state: state === 'unchecked' ? 'passing' : state === 'stopping' ? 'critical' : stateName(state),
+    state: jsonStateOf(line),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
     ...(container?.warnings && { warnings: container.warnings }),

@@ -38,7 +38,7 @@ export function healthSummary(
   { view, isWithoutEngine, engineErrors }: Pick<Host, 'view' | 'isWithoutEngine' | 'engineErrors'>,
   isWide: boolean,
 ): Line {
-  const { critical, warning, none, starting, stopping, passing, unchecked } = countStates(view);
+  const { critical, warning, none, starting, stopping, unused, passing, unchecked } = countStates(view);
   const failing = view.failing.length;
   const others = (
     [
@@ -50,6 +50,7 @@ export function healthSummary(
       [stopping, 'in maintenance'],
       [passing, 'passing'],
       [unchecked, 'no check'],
+      [unused, 'unused'],
     ] as const
   )
     .flatMap(([number, label]) => (number > 0 ? `${number} ${label}` : []))

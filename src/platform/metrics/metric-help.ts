@@ -29,7 +29,11 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
   'Agent health': {
     'agent.problems': gauge('problems', 'Number of current problems of this agent.', 'code', 'severity'),
     'agent.services': gauge('services', 'Number of services that are registered with this agent.'),
-    'agent.checks': gauge('checks', 'Number of health checks of this agent.', 'status'),
+    'agent.checks': gauge(
+      'checks',
+      'Number of health checks of this agent. Those that are critical only because a port is unused have the status unused.',
+      'status',
+    ),
     'agent.deployed.failing': gauge(
       'containers',
       'Containers of a deployed service on this host that are down, restart in a loop or fail a check.',

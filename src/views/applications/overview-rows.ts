@@ -4,6 +4,7 @@ import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { type Availability, availabilityOf } from '../availability.ts';
 import { shortImage } from '../format.ts';
 import { bySeverity, isHealthy, type State } from '../health-states.ts';
+import { sortedStateOf } from '../instance-health.ts';
 import type { ServiceRow } from '../service-rows.ts';
 import { describeImage } from './application-row.ts';
 import { type DeployedService, deployedServicesOf, type Replica } from './deployed-services.ts';
@@ -46,10 +47,12 @@ export function overviewRows(
   );
   const rows: readonly OverviewRow[] = [...ofApplications, ...withPlacement(others, reports)];
   return [...groupBy(rows, ({ deployed }) => deployed?.project ?? '').values()]
-    .map((group) => group.toSorted((a, b) => bySeverity(a.state, b.state)))
-    .sort((a, b) => bySeverity(a[0]!.state, b[0]!.state) || Number(b.some(isMixed)) - Number(a.some(isMixed)))
+    .map((group) => group.toSorted(byState))
+    .sort((a, b) => byState(a[0]!, b[0]!) || Number(b.some(isMixed)) - Number(a.some(isMixed)))
     .flat();
 }
+
+const byState = (a: ServiceRow, b: ServiceRow): number => bySeverity(sortedStateOf(a), sortedStateOf(b));
 
 const isMixed = ({ deployed, images }: OverviewRow): boolean => deployed !== undefined && images.length > 1;
 
@@ -83,7 +86,7 @@ function healthOf(
 ): Availability & Pick<ServiceRow, 'line' | 'isStarting'> {
   const own = availabilityOfReplicas(replicas);
   const [failed] = replicas.filter(({ problem }) => problem !== '').sort((a, b) => bySeverity(a.state, b.state));
-  const [worstPort] = ports.filter(({ state }) => !isHealthy(state)).sort((a, b) => bySeverity(a.state, b.state));
+  const [worstPort] = ports.filter(({ state, isUnused }) => !isHealthy(state) && !isUnused).sort(byState);
   if (failed !== undefined) {
     const ofCheck = failed.container.fault === 'check-failing' ? worstPort?.line : undefined;
     return { ...own, line: ofCheck || `${failed.report.node}: ${failed.container.name} ${failed.problem}` };

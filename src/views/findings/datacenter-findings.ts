@@ -1,4 +1,4 @@
-/** Selects the findings of an overview. Unlike the diagnosis of one name, it omits what a release in progress causes. */
+/** Selects the findings of an overview. Unlike the diagnosis of one name, it omits unused ports and what a release causes. */
 import { type DeployedContainer, deployedNameOf, groupBy, readServiceMeta } from '../../base/lib/index.ts';
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { deployedServicesOf } from '../applications/deployed-services.ts';
@@ -15,7 +15,8 @@ export function datacenterFindings(
 ): readonly Finding[] {
   const deployedOn = new Map(reports.map(({ node, deployed }) => [node, deployed]));
   const judged = instances.filter((instance) => !isHeldByRelease(instance, deployedOn.get(instance.Node.Node) ?? []));
-  return criticalFirst([...departedHostFindings(reports), ...findingsOf(judged, reports, nowMs)]);
+  const found = findingsOf(judged, reports, nowMs).filter(({ code }) => code !== 'port_unused');
+  return criticalFirst([...departedHostFindings(reports), ...found]);
 }
 
 /** A container that the report lacks is new, or is the one-off container that tries a new version. */

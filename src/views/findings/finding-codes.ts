@@ -46,6 +46,7 @@ export const findingCodes = [
   'node_down',
   'node_left',
   'port_translated',
+  'port_unused',
   'program_not_accepting',
   'private_port_needs_name',
   'process_out_of_memory',

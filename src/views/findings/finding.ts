@@ -26,7 +26,7 @@ export interface Finding extends Remedy {
   readonly facts?: readonly StatedFact[] | undefined;
   /** Set if the container is expected to run until it is removed, whatever other containers its service has. */
   readonly isDeployed?: true;
-  /** Set if the instance gets no calls only because Docker reports its container as starting. */
+  /** Set if the instance gets no calls only because its container is starting. */
   readonly isStarting?: true;
   /** Set if a check without a service fails. Its cause is the same for all instances of the node. */
   readonly isOfNode?: true;

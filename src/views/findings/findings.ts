@@ -40,10 +40,13 @@ export function findingsOf(
 
   const keyOf = ({ node, container }: Finding): string => JSON.stringify([node, container]);
   const exited = new Set(ofContainers.filter(({ code }) => !runningCodes.has(code)).map(keyOf));
+  // An unused port matters only if it is the reason why the name does not resolve.
+  const areAllUnused = instances.every(({ Checks }) => healthOf(Checks).isUnused);
   const ofInstances = [...byService].flatMap(([name, own]) => {
     const found = own
       .filter(({ Checks }) => !isNodeDown(Checks))
-      .flatMap((instance) => instanceFinding(instance, reportOf.get(instance.Node.Node), nowMs) ?? []);
+      .flatMap((instance) => instanceFinding(instance, reportOf.get(instance.Node.Node), nowMs) ?? [])
+      .filter(({ finding }) => areAllUnused || finding.code !== 'port_unused');
     const mayNeedPeers = !available.has(name) && found.length > 1 && found.every((it) => it.isHealthcheck === true);
     return [
       ...found

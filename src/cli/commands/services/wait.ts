@@ -14,7 +14,7 @@ export const wait = command({
   operands: '[SERVICE...]',
   summary: 'Wait until a service or a container is passing',
   description: [
-    'Waits until each SERVICE has a passing instance on any host, and until all services of each -container are passing. An instance is passing if the catalog lists it, all its checks pass and its container is not stopping. An instance without a check passes as soon as it is registered.',
+    'Waits until each SERVICE has a passing instance on any host, and until all services of each -container are passing. An instance is passing if the catalog lists it, all its checks pass and its container is not stopping. An instance without a check passes as soon as it is in DNS, which is usually when its port listens. -container does not wait for a port that is unused.',
     'The command keeps trying while the agent is unreachable. After the timeout, it prints the reason and exits with code 1.',
   ],
   flags: {

@@ -58,7 +58,8 @@ function describeSuccess({ called, named, own, calls }: JudgedContainers): strin
     named.length === 1
       ? `${subjectOfNamed(named[0]!)} ${own.get(named[0]!)?.activity ?? 'runs'}.`
       : `The ${count(named.length, 'container')} of ${called.host} ${failedCall ? 'run' : 'work'}.`;
-  if (calls.length === 0) return `${ofContainers} No service is registered, so no call was tested.`;
+  const reason = own.size < named.length ? 'No registered port is in use' : 'No service is registered';
+  if (calls.length === 0) return `${ofContainers} ${reason}, so no call was tested.`;
   return [ofContainers, ...(failedCall ? [failedCall] : calls).map(({ verdict }) => verdict)].join(' ');
 }
 

@@ -34,12 +34,12 @@ export async function followServices(
   }
   // Many projects publish a port that their program does not use. The test of a virtual name skips such a port too.
   const hasOpenPort = followed.some(({ call }) => call.port === 'open');
-  const unused = followed.filter(({ call }) => hasOpenPort && call.port === 'unused');
+  const unused = followed.filter(({ call }) => call.port === 'unused' || (hasOpenPort && call.port === 'closed'));
   const untested = services.slice(followedMax);
   return {
     calls: followed.filter((each) => !unused.includes(each)).map(({ call }) => call),
     notes: [
-      ...unused.map(({ service }) => `The service ${service} was skipped, because nothing listens on its port.`),
+      ...unused.map(({ service }) => `The service ${service} was skipped, because its port is unused.`),
       ...(untested.length === 0 ? [] : [`The calls to ${formatList(untested)} were not tested.`]),
     ],
   };

@@ -56,7 +56,8 @@ export function selectInstances(
     (it) => belongsTo(name, it) && (isVirtual || it.Service.Service.toLowerCase() === name.service),
   );
   const described = named.map((instance) => describeInstance(instance, virtualAddress));
-  if (!isVirtual || port === undefined) return withoutRepeatedTasks(described);
+  if (!isVirtual) return withoutRepeatedTasks(described);
+  if (port === undefined) return withoutRepeatedTasks(withoutUnusedServices(described));
   const candidates = portRulesOf(name, named).map((rule, index) => ({ ...rule, ...described[index]! }));
   type Candidate = (typeof candidates)[number];
   const reached = (choose: (group: readonly Candidate[]) => readonly Candidate[]): ReadonlySet<Candidate> =>
@@ -72,6 +73,12 @@ export function selectInstances(
     .filter((each) => used.has(each) || possible.has(each))
     .map((each) => ({ ...each, isUsed: used.has(each) }));
   return withoutRepeatedTasks(selected);
+}
+
+/** A call without a port tests all ports of a virtual name. An unused one matters only if the name has no other. */
+function withoutUnusedServices(selected: readonly SelectedInstance[]): readonly SelectedInstance[] {
+  const used = new Set(selected.flatMap(({ instance, health }) => (health.isUnused ? [] : instance.Service.Service)));
+  return used.size === 0 ? selected : selected.filter(({ instance }) => used.has(instance.Service.Service));
 }
 
 /** The virtual name of an ECS family covers both a task's service `FAMILY-PORT` and its alias `FAMILY`. */

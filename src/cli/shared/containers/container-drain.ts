@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/interfaces/index.ts';
 import { drainReason, isDrainReason, isObsoleteDrain } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { catalogInstanceOf, reportsInferredState } from '../../../host/registrator/index.ts';
-import { count } from '../../../views/index.ts';
+import { count, portWaitIn } from '../../../views/index.ts';
 import { attempt, CliError } from '../../command.ts';
 import { printable } from '../../host-view/index.ts';
 import {
@@ -122,7 +122,7 @@ export class ContainerDrain {
 
   /** Describes a service that has fewer than `minimum` other instances that are healthy and not stopping. */
   findShortage(instances: Instances, minimum: number): string | undefined {
-    for (const [name, all] of instances) {
+    for (const [name, all] of this.#withoutUnusedPorts(instances)) {
       const left = countInstances(all.filter((each) => !this.#isOwn(each) && catalogInstanceOf(each).isAvailable));
       if (left < minimum)
         return `the service ${printable(name)} has ${count(left, 'other healthy instance')}, and -min-healthy is ${minimum}`;
@@ -132,7 +132,7 @@ export class ContainerDrain {
 
   /** Returns a warning for each service whose clients will notice the drain. */
   warningsOf(instances: Instances): string[] {
-    return [...instances].flatMap(([name, all]) =>
+    return this.#withoutUnusedPorts(instances).flatMap(([name, all]) =>
       all.length > 0 && !all.some(isDiscoverable) ? `the service ${printable(name)} has no healthy instance left` : [],
     );
   }
@@ -150,6 +150,14 @@ export class ContainerDrain {
       ];
     };
     return (await Promise.all(running.map(describe))).flat();
+  }
+
+  /** Omits the services whose port the containers do not use, because the drain takes no instance from them. */
+  #withoutUnusedPorts(instances: Instances): readonly (readonly [string, readonly HealthEntry[]])[] {
+    return [...instances].filter(([, all]) => {
+      const own = all.filter((each) => this.#isOwn(each));
+      return own.length === 0 || own.some(({ Checks }) => portWaitIn(Checks) !== 'unused');
+    });
   }
 
   /** Instances are identified by container ID, because service IDs are unique only within one node. */

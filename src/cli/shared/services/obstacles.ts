@@ -3,7 +3,14 @@ import type { AgentClient } from '../../../api-client/index.ts';
 import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
-import { count, hasNoResult, summarizeOutput } from '../../../views/index.ts';
+import {
+  count,
+  hasNoResult,
+  portWaitIn,
+  sortChecks,
+  summarizeOutput,
+  withoutUnusedPorts,
+} from '../../../views/index.ts';
 import {
   containerOf,
   type ContainerServices,
@@ -47,7 +54,7 @@ export async function registrationObstacle(
     const instances = await readInstances(agent, name, signal);
     const own = instances.find(({ Service }) => Service.ID === ID && containerOf(Service).startsWith(id));
     if (own === undefined) return `the catalog does not list ${ID}, or the ACL token cannot read its node`;
-    const check = blockingCheckOf(own, acceptsWarning);
+    const check = blockingCheckOf({ ...own, Checks: withoutUnusedPorts(own.Checks) }, acceptsWarning);
     if (check !== undefined) return `${describeCheck(own, check)}${unusedPortHint(check, own.Service, services)}`;
   }
   return undefined;
@@ -66,9 +73,11 @@ function unusedPortHint(
 }
 
 function blockingCheckOf({ Service, Checks }: HealthEntry, acceptsWarning = false): Check | undefined {
+  // An alias check or a command would not name a closed port as the cause.
+  const ordered = portWaitIn(Checks) === undefined ? Checks : sortChecks(Checks);
   return (
     Checks.find(({ CheckID }) => isStateCheckId(CheckID, Service.ID)) ??
-    Checks.find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'))
+    ordered.find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'))
   );
 }
 

@@ -1,24 +1,35 @@
 /** Lists checks with their status, notes and output, the worst first. */
 import type { JSX } from 'preact';
 import type { HealthCheck } from '../../../base/model/index.ts';
-import { checkTypeName, displayedOutput, stateOf, sortChecks, maintenanceOf } from '../../../views/index.ts';
+import {
+  checkTypeName,
+  displayedOutput,
+  stateOf,
+  sortChecks,
+  maintenanceOf,
+  unusedLabel,
+  withoutUnusedPorts,
+} from '../../../views/index.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { HealthLabel } from './health-cell.tsx';
 
 export function CheckList({ checks }: { readonly checks: readonly HealthCheck[] }): JSX.Element {
+  const counted = new Set(withoutUnusedPorts(checks));
   return (
     <ul class="checks">
       {sortChecks(checks).map((check) => (
-        <Check key={check.CheckID} check={check} />
+        <Check key={check.CheckID} check={check} isUnused={!counted.has(check)} />
       ))}
     </ul>
   );
 }
 
-function Check({ check }: { readonly check: HealthCheck }): JSX.Element {
+/** @param props.isUnused Whether the check is critical only because its port is unused. */
+function Check({ check, isUnused }: { readonly check: HealthCheck; readonly isUnused: boolean }): JSX.Element {
   const { Name, Status, ServiceID, Notes } = check;
   const maintenance = maintenanceOf(check);
-  const state = maintenance === undefined ? stateOf(Status) : 'stopping';
+  const state = maintenance === undefined && !isUnused ? stateOf(Status) : 'stopping';
+  const label = isUnused ? unusedLabel : maintenance === undefined ? Status : 'active';
   const facts = [ServiceID === '' ? 'node check' : '', maintenance === undefined ? checkTypeName(check) : ''].filter(
     Boolean,
   );
@@ -30,7 +41,7 @@ function Check({ check }: { readonly check: HealthCheck }): JSX.Element {
     <li>
       <p>
         <StatusIcon state={state} /> <b>{maintenance?.kind === 'drain' ? 'Drain' : Name}</b>{' '}
-        <HealthLabel state={state} label={maintenance === undefined ? Status : 'active'} />{' '}
+        <HealthLabel state={state} label={label} />{' '}
         {facts.length > 0 && <span class="muted">({facts.join(', ')})</span>}
       </p>
       {maintenance === undefined && Notes !== '' && <p class="muted">{Notes}</p>}

@@ -1,7 +1,7 @@
 /** The table of a host's containers beside the details of the selected one. It serves this host and every other. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
-import { bySeverity, type HostView, severityOf } from '../../../views/index.ts';
+import { bySeverity, type HostView, isInMaintenance, severityOf } from '../../../views/index.ts';
 import {
   FilterBar,
   filterText,
@@ -20,7 +20,7 @@ import type { RunHistory } from './last-exit.ts';
 
 const states: StateFilters<HostItem> = {
   problems: (item) => item.isFailing || ['critical', 'warning', 'none'].includes(severityOf(item)) || item.flaps > 0,
-  maintenance: ({ state }) => state === 'stopping',
+  maintenance: ({ health }) => isInMaintenance(health),
 };
 
 export function ContainerList(props: {

@@ -15,6 +15,7 @@ import {
   reportedHostView,
   isConsulMember,
   productOf,
+  sortedStateOf,
   type State,
   summarizeHost,
   type DisplayedHealth,
@@ -124,7 +125,7 @@ function CatalogNode(props: NodeProps): JSX.Element {
         service,
         health: healthOf([...checksOf(service.ID), ...checksOf('')], service.ID),
       }))
-      .sort((a, b) => bySeverity(a.health.state, b.health.state));
+      .sort((a, b) => bySeverity(sortedStateOf(a.health), sortedStateOf(b.health)));
   }, [node]);
   return (
     <div class="split">
@@ -229,14 +230,16 @@ function NodeSections({ node, report, gap }: NodeProps): JSX.Element {
 
 function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
   const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
+  const unused = instances.filter(({ health }) => health.isUnused).length;
   return (
     <Clauses
       clauses={[
         { number: of('critical'), one: 'instance is critical', many: 'instances are critical', tone: 'crit' },
         { number: of('warning'), one: 'instance has a warning', many: 'instances have warnings', tone: 'warn' },
-        { number: of('stopping'), one: 'instance is in maintenance', many: 'instances are in maintenance' },
+        { number: of('stopping') - unused, one: 'instance is in maintenance', many: 'instances are in maintenance' },
         { number: of('passing'), one: 'instance is passing', many: 'instances are passing' },
         { number: of('unchecked'), one: 'instance has no check', many: 'instances have no check' },
+        { number: unused, one: 'instance has an unused port', many: 'instances have an unused port' },
       ]}
     />
   );

@@ -18,6 +18,7 @@ import {
   count,
   formatList,
   hostPort,
+  sortedStateOf,
   type State,
   type DisplayedHealth,
   healthOf,
@@ -128,7 +129,9 @@ function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.
     () => findingsOf(data, reports, nowMs),
     [data, reports, Math.floor(nowMs / findingsRefreshMs)],
   );
-  const shown = findings.filter(({ code }) => code !== 'instance_drained' && code !== 'instance_in_maintenance');
+  const shown = findings.filter(
+    ({ code }) => !['instance_drained', 'instance_in_maintenance', 'port_unused'].includes(code),
+  );
   return <FindingList findings={shown.slice(0, findingsMax)} hasNodeLinks />;
 }
 
@@ -141,7 +144,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
         health: healthOf(each.Checks, each.Service.ID),
         report: reportOf.get(each.Node.Node),
       }))
-      .sort((a, b) => bySeverity(a.health.state, b.health.state));
+      .sort((a, b) => bySeverity(sortedStateOf(a.health), sortedStateOf(b.health)));
   }, [data, reports]);
   const failing = useMemo(() => failingContainersIn(reports, Date.now()), [reports]);
   const revisions = useMemo(() => describeRevisions(data), [data]);
@@ -197,6 +200,7 @@ function Summary(props: {
   const ofContainers = <Clauses clauses={[failingClause(failing)]} />;
   const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
   const [all, unchecked] = [instances.length, of('unchecked')];
+  const unused = instances.filter(({ health }) => health.isUnused).length;
   const healthy = of('passing') + unchecked;
   const byChecks = availabilityOfInstances(instances);
   const degraded = degradedByCalls(name, byChecks, useServicesWithFailedCalls());
@@ -216,7 +220,8 @@ function Summary(props: {
         clauses={[
           { number: of('critical'), one: 'is critical', many: 'are critical', tone: 'crit' },
           { number: of('warning'), one: 'has a warning', many: 'have warnings', tone: 'warn' },
-          { number: of('stopping'), one: 'is in maintenance', many: 'are in maintenance' },
+          { number: of('stopping') - unused, one: 'is in maintenance', many: 'are in maintenance' },
+          { number: unused, one: 'has an unused port', many: 'have an unused port' },
           { number: unchecked, one: 'has no check', many: 'have no check' },
         ]}
       />{' '}

@@ -45,11 +45,10 @@ import { ServiceTable } from './service-table.tsx';
 /** The maximum number of nodes that the line about failing containers names. */
 const failingNodesMax = 3;
 
+const hasState = (row: ServiceRow, state: string): boolean => row.state === state && !row.isStarting && !row.isUnused;
+
 const states: StateFilters<OverviewRow> = Object.fromEntries(
-  Object.entries(availabilityNames).map(([state, name]) => [
-    name,
-    (row: OverviewRow) => row.state === state && !row.isStarting,
-  ]),
+  Object.entries(availabilityNames).map(([state, name]) => [name, (row: OverviewRow) => hasState(row, state)]),
 );
 
 export function ServicesPage(): JSX.Element {
@@ -159,8 +158,9 @@ function Summary(props: {
   readonly failing: readonly FailingContainer[];
 }): JSX.Element {
   const { services, failing } = props;
-  const of = (wanted: State): number => services.filter((row) => row.state === wanted && !row.isStarting).length;
+  const of = (wanted: State): number => services.filter((row) => hasState(row, wanted)).length;
   const starting = services.filter(({ isStarting }) => isStarting).length;
+  const unused = services.filter(({ isUnused }) => isUnused).length;
   const stopped = services.filter(({ isStopped }) => isStopped).length;
   const [unavailable, degraded, available] = [of('critical'), of('warning') - stopped, of('passing')];
   useEffect(
@@ -182,6 +182,7 @@ function Summary(props: {
             { number: of('stopping'), one: 'service is in maintenance', many: 'services are in maintenance' },
             { number: available, one: 'service is available', many: 'services are available' },
             { number: of('unchecked'), one: 'service has no check', many: 'services have no check' },
+            { number: unused, one: 'service has an unused port', many: 'services have an unused port' },
           ]}
         />
       )}

@@ -1,7 +1,15 @@
 /** Lists the events of the timeline, newest first. */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../../base/model/index.ts';
-import { count, describeEvent, hasNoResult, type State, stateOfEvent, type StopPeriods } from '../../../views/index.ts';
+import {
+  count,
+  describeEvent,
+  hasNoResult,
+  isHarmlessPortWait,
+  type State,
+  stateOfEvent,
+  type StopPeriods,
+} from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';
 import { Row, SplitTable } from '../../components/split-table.tsx';
@@ -49,6 +57,8 @@ export function EventTable(props: {
 function EventRow(props: { readonly event: TimelineEvent; readonly node: string; readonly state: State }): JSX.Element {
   const { event, node, state } = props;
   const isFailure = state === 'critical' || state === 'warning';
+  const isFirstResult =
+    hasNoResult(event.from, event.previousOutput) || isHarmlessPortWait(event.check, event.previousOutput);
   return (
     <Row
       cells={[
@@ -71,7 +81,7 @@ function EventRow(props: { readonly event: TimelineEvent; readonly node: string;
               <DividerIcon state={state} />
               <b>{event.service || (event.kind.startsWith('check-') ? 'The node' : event.check) || 'Container'}</b>{' '}
               <span class={isFailure ? stateClasses[state] : ''}>
-                {event.kind === 'turned' && hasNoResult(event.from, event.previousOutput)
+                {event.kind === 'turned' && isFirstResult
                   ? `had its first check result: ${event.to}`
                   : describeEvent(event)}
               </span>

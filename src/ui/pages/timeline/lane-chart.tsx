@@ -19,6 +19,7 @@ const legend = {
   critical: 'critical',
   stopping: 'maintenance',
   stopped: 'stopped',
+  unused: 'unused port',
   unchecked: 'no check',
   pending: 'no result',
   loop: 'restart loop',

@@ -1,7 +1,8 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
-import { groupBy } from '../../../base/lib/index.ts';
+import { groupBy, portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import {
+  aliasedPortWaitOf,
   bySeverity,
   checksByService,
   isOutputOfStart,
@@ -19,8 +20,12 @@ import type { TimeRange } from './time-range.ts';
 /**
  * `unchecked` means that the service has no check, and `pending` that no result is known for this time. `stopping` means
  * maintenance mode, and `stopped` that the instance is out of service because of an orderly stop of its container.
+ * `unused` means that it is out of DNS because its port is unused.
  */
-type LaneState = State | 'pending' | 'stopped';
+type LaneState = State | 'pending' | 'stopped' | 'unused';
+
+/** The states of single checks. Those that are no {@link LaneState} depend on each other. */
+type CheckState = LaneState | 'healthcheck-starting' | 'port-starting' | 'port-failing';
 
 interface Segment extends TimeRange {
   readonly state: LaneState;
@@ -144,14 +149,14 @@ function segmentsOf(
 ): readonly Segment[] {
   // This finds the initial state of each check. A check without an event has always had its current status. A check
   // with events started in the `from` state of its first event, and did not exist before an event without one.
-  const states = new Map(checks.map(({ Name, Status, Output }) => [Name, drawnState(Status, Output)]));
+  const states = new Map(checks.map(({ Name, Status, Output }) => [Name, drawnState(Name, Status, Output)]));
   // A first result that is critical has no event, so the state after a check's addition is taken from what follows it.
-  const stateAfter = new Map<TimelineEvent, LaneState | undefined>();
+  const stateAfter = new Map<TimelineEvent, CheckState | undefined>();
   for (const event of events.filter(({ kind }) => checkKinds.has(kind)).reverse()) {
     const { check = '', from, previousOutput = '' } = event;
     stateAfter.set(event, states.get(check));
     if (from === undefined) states.delete(check);
-    else states.set(check, drawnState(from, previousOutput));
+    else states.set(check, drawnState(check, from, previousOutput));
   }
   // A check that has never changed its status leaves no trace once its service is gone.
   const mayHaveCheck = events[0]?.hasCheck ?? events.some(({ kind }) => kind === 'gone');
@@ -166,8 +171,8 @@ function segmentsOf(
     const { kind, at, check = '', to = '', output = '' } = event;
     if (kind === 'gone' || checkKinds.has(kind)) endSegment(at);
     if (kind === 'gone') return segments;
-    if (kind === 'turned') states.set(check, isStopNote(to, output) ? 'stopped' : stateOf(to));
-    if (kind === 'check-set') states.set(check, stateAfter.get(event) ?? drawnState(to, output));
+    if (kind === 'turned') states.set(check, stateOfResult(to, output));
+    if (kind === 'check-set') states.set(check, stateAfter.get(event) ?? drawnState(check, to, output));
     if (kind === 'check-removed') states.delete(check);
   }
   endSegment(openEnd);
@@ -175,8 +180,12 @@ function segmentsOf(
 }
 
 /** Checks fail as a matter of course while their container is stopping, so that state prevails. */
-function combinedState(states: readonly LaneState[]): LaneState {
-  return (['stopped', 'critical', 'warning', 'passing'] as const).find((state) => states.includes(state)) ?? 'pending';
+function combinedState(states: readonly CheckState[]): LaneState {
+  const firstOf = (...wanted: LaneState[]): LaneState | undefined => wanted.find((state) => states.includes(state));
+  const prevailing = firstOf('stopped', 'critical', 'unused');
+  if (prevailing !== undefined) return prevailing;
+  if (states.includes('port-failing')) return states.includes('healthcheck-starting') ? 'pending' : 'critical';
+  return states.includes('port-starting') ? 'pending' : (firstOf('warning', 'passing') ?? 'pending');
 }
 
 /** @param events The events of one registration, or of the node. */
@@ -213,10 +222,18 @@ function overlay(segments: readonly Segment[], period: Segment): readonly Segmen
 
 /**
  * Returns the state to draw for a check. It has the status critical until its first result arrives, and in the start
- * period of a HEALTHCHECK. That is no failure, so it is drawn as `pending`.
+ * period of a HEALTHCHECK or a port. That is no failure, so it is drawn as `pending`.
  */
-function drawnState(status: string, output: string): LaneState {
-  if (hasNoResult(status, output) || (status === 'critical' && isOutputOfStart(output))) return 'pending';
+function drawnState(name: string, status: string, output: string): CheckState {
+  const wait = portWaitNamed(name);
+  if (wait !== undefined) return wait === 'unused' ? wait : `port-${wait}`;
+  if (status === 'critical' && isOutputOfStart(output)) return 'healthcheck-starting';
+  return hasNoResult(status, output) ? 'pending' : stateOfResult(status, output);
+}
+
+function stateOfResult(status: string, output: string): LaneState {
+  // An alias has the check of the wait too, and only that check has events for the changes of its state.
+  if (aliasedPortWaitOf(output) !== undefined) return 'pending';
   return isStopNote(status, output) ? 'stopped' : stateOf(status);
 }
 
@@ -235,7 +252,9 @@ export function lanesInRange(lanes: readonly Lane[], range: TimeRange): readonly
       const segments = clip(lane.segments);
       const crashes = lane.crashes.filter(({ at }) => at >= range.from && at <= range.to);
       const worst = worstOf(
-        segments.map(({ state }) => (state === 'pending' || state === 'stopped' ? 'unchecked' : state)),
+        segments.map(({ state }) =>
+          state === 'pending' || state === 'stopped' || state === 'unused' ? 'unchecked' : state,
+        ),
       );
       return { ...lane, segments, loops: clip(lane.loops), crashes, worst };
     })

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../../http/index.ts';
+import { portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import {
   formatDuration,
@@ -82,7 +83,9 @@ function selectedRange(events: readonly TimelineEvent[], nowMs: number): { range
 }
 
 /** The addition or removal of a check matters to a reader only if it begins or ends a failure. */
-function isWorthARow({ kind, from, to, output, previousOutput }: TimelineEvent): boolean {
+function isWorthARow({ kind, check = '', from, to, output, previousOutput }: TimelineEvent): boolean {
+  const wait = portWaitNamed(check);
+  if (wait !== undefined) return wait === 'failing';
   const fails = (status: string | undefined, text: string | undefined): boolean =>
     status !== undefined && status !== 'passing' && !hasNoResult(status, text);
   return (kind !== 'check-set' && kind !== 'check-removed') || fails(to, output) || fails(from, previousOutput);

@@ -40,7 +40,7 @@ export class Readers {
   readonly gauges = new Map<string, number>();
   #definition: Definition = {};
   #agent!: { exits: ContainerExits; deployed: DeployedContainers; list: ContainerList };
-  readonly #client = {
+  readonly client = {
     endpoint: 'http://localhost',
     json: (_: string, path: string) => this.#respond(path),
   } as AgentClient;
@@ -91,14 +91,14 @@ export class Readers {
 
   async report(): Promise<ReceivedHostReport> {
     const { list, exits, deployed } = this.#agent;
-    const { Report } = await this.#finish(
+    const { Report } = await this.finish(
       buildReport({ lists: [list], exits: exits.current, deployed, events: [], problems: [] }),
     );
     return { ...decodeShape(hostReport, encodeShape(hostReport, Report)), node: 'a', status: 'alive', ageMs: 0 };
   }
 
   fetchHost(): ReturnType<typeof fetchHost> {
-    return this.#finish(fetchHost(this.#client));
+    return this.finish(fetchHost(this.client));
   }
 
   /** Returns the state that each reader shows, and whether each one reports a failure. */
@@ -109,7 +109,7 @@ export class Readers {
     const listing = planListing(reportOf(sample), { ...requestOf(sample), only: [] }, ([row]) => JSON.stringify(row));
     const { state, notes } = JSON.parse(listing.steps[0]![1] as string);
     const replica = deployedServicesOf([report])[0]!.replicas[0]!;
-    const findings = datacenterFindings(this.#instances(), [report], this.host.clock.wallMs());
+    const findings = datacenterFindings(this.instances(), [report], this.host.clock.wallMs());
     return {
       notes,
       states: {
@@ -133,7 +133,7 @@ export class Readers {
     const { clock, registrator } = this.host;
     const tracked = () => registrator.trackedContainers();
     const exits = new ContainerExits(clock, {
-      servicesOf: () => this.#instances().map(({ Service }) => Service.Service),
+      servicesOf: () => this.instances().map(({ Service }) => Service.Service),
       stopSignalOf: () => tracked()[0]?.run?.stopSignal,
       labelNamespace: 'portolan',
     });
@@ -185,30 +185,30 @@ export class Readers {
     const [condition, seconds] = argumentsOf('await');
     const tolerance = argumentsOf('tolerate')[0] as Tolerance | undefined;
     const requirement = { condition: condition as Condition, stableMs: 1000 * Number(seconds), tolerance };
-    return this.#finish(awaitReadiness(this.#client, this.host.clock, [name], requirement, waitMs));
+    return this.finish(awaitReadiness(this.client, this.host.clock, [name], requirement, waitMs));
   }
 
   #checks(): HealthCheck[] {
     return [...this.host.state.checks.values()].map(({ check }) => check);
   }
 
-  #instances() {
+  instances() {
     return [...this.host.state.services.values()].map(({ service }) => ({
       Node: { Node: 'a', Address: '' },
       Service: service,
-      Checks: this.#checks(),
+      Checks: this.#checks().filter(({ ServiceID }) => ServiceID === service.ID),
     }));
   }
 
   async #respond(path: string): Promise<unknown> {
     const { registrator } = this.host;
     const { deployed, list } = this.#agent;
-    if (path.startsWith('/v1/health/')) return this.#instances();
+    if (path.startsWith('/v1/health/')) return this.instances();
     switch (path.replace('/v1/agent/', '')) {
       case 'self':
         return { Config: {}, DebugConfig: {}, Member: {} };
       case 'services':
-        return this.#instances().map(({ Service }) => Service);
+        return this.instances().map(({ Service }) => Service);
       case 'checks':
         return this.#checks();
       case 'registrator': {
@@ -227,7 +227,7 @@ export class Readers {
     }
   }
 
-  async #finish<T>(work: Promise<T>): Promise<T> {
+  async finish<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
     const result = work.finally(() => (isDone = true));
     await this.host.clock.advanceUntil(() => isDone, 2 * waitMs);

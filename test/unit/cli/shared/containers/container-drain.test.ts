@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ContainerDrain } from '../../../../../src/cli/shared/containers/container-drain.ts';
-import { drainReason } from '../../../../../src/base/lib/index.ts';
+import { drainReason, ownershipMetaKeys, portWaitCheckId } from '../../../../../src/base/lib/index.ts';
 import { serviceMaintenanceCheckPrefix } from '../../../../../src/base/model/index.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
@@ -39,4 +39,21 @@ test('undoing a drain keeps only the maintenance that an operator has enabled', 
   await drain.start(undefined);
   await drain.undo();
   expect([...reasons.keys()]).toEqual(['repaired']);
+});
+
+test.each([
+  ['Unused port', false],
+  ['Port not open', true],
+])('a service whose only instance has the check "%s" counts for -min-healthy: %s', (Name, counts) => {
+  const drain = new ContainerDrain({} as never, [{ id: 'abc', services: [] }] as never);
+  const Service = {
+    ID: 'web-81',
+    Meta: Object.fromEntries(Object.values(ownershipMetaKeys).map((key) => [key, 'abc'])),
+  };
+  const Checks = [{ CheckID: portWaitCheckId(Service.ID), Name, Status: 'critical' }];
+  const instances = new Map([['web-81', [{ Node: { Node: 'a' }, Service, Checks }]]]) as never;
+  expect([drain.findShortage(instances, 1) !== undefined, drain.warningsOf(instances).length > 0]).toEqual([
+    counts,
+    counts,
+  ]);
 });

@@ -1,6 +1,6 @@
 // A TCP service without a network check enters DNS when its port listens. The cases run the whole path on a virtual clock.
 import { describe, expect, test } from 'vitest';
-import { portWaitOf } from '../../../../../src/base/model/index.ts';
+import { portWaitOf } from '../../../../../src/base/lib/index.ts';
 import { agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
 
 const open = ['0.0.0.0:80'];

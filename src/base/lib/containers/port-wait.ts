@@ -24,7 +24,10 @@ const statesByName: ReadonlyMap<string, PortWaitState> = new Map(
   (Object.keys(portWaitNames) as PortWaitState[]).map((state) => [portWaitNames[state], state]),
 );
 
+/** For a record that lacks the check's ID, such as an event of the timeline. */
+export const portWaitNamed = (checkName: string): PortWaitState | undefined => statesByName.get(checkName);
+
 /** Returns undefined for any other check. */
 export function portWaitOf(check: { readonly CheckID: string; readonly Name: string }): PortWaitState | undefined {
-  return check.CheckID.endsWith(':note-00') ? statesByName.get(check.Name) : undefined;
+  return check.CheckID.endsWith(':note-00') ? portWaitNamed(check.Name) : undefined;
 }
