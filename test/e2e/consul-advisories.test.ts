@@ -55,7 +55,7 @@ describe('filter expressions', () => {
   const hidden = 'ab'.repeat(250);
   /** Returns a filter that exhausts the regular expression budget on the hidden value, but is cheap on short values. */
   const expensive = (selector: string): string =>
-    Array.from({ length: 40 }, (_, number) => `${selector} matches "(.?){900}z${number}"`).join(' or ');
+    Array.from({ length: 4 }, (_, number) => `${selector} matches "(.?){900}.{400}z${number}"`).join(' or ');
   const get = (path: string, filter: string, token: string) =>
     agent.get(`${path}?filter=${encodeURIComponent(filter)}`, token);
   let nodeReader: string;

@@ -30,7 +30,7 @@ test('the first leaf certificate loads the X.509 library', async () => {
   expect((await agent.get('/v1/agent/connect/ca/leaf/web')).text).toContain('BEGIN CERTIFICATE');
 });
 
-test('the agent starts without loading TLS, compression or YAML', async () => {
+test('the agent starts without loading TLS, compression, YAML or regular expressions', async () => {
   const printModules = "process.on('exit',()=>console.log('loaded:',process.moduleLoadList.join()))";
   const plain = new AgentProcess({
     ports: { http: await freePort(), dns: await freePort() },
@@ -39,10 +39,11 @@ test('the agent starts without loading TLS, compression or YAML', async () => {
   });
   try {
     await plain.start();
-    // The agent has not loaded the YAML chunk yet. It must hold that file open, so that it can still load the chunk
-    // after an upgrade has deleted the file.
+    // The agent has not loaded these chunks yet. It must hold their files open, so that it can still load them
+    // after an upgrade has deleted the files.
     if (process.platform === 'linux')
-      expect(openFiles(plain)).toContainEqual(expect.stringMatching(/\/yaml-\w+\.cjs$/));
+      for (const chunk of [/\/yaml-\w+\.cjs$/, /\/re2js-\w+\.cjs$/])
+        expect(openFiles(plain)).toContainEqual(expect.stringMatching(chunk));
     await plain.end('SIGTERM');
     await waitUntil('the list of modules', () => /loaded:.*\n/.test(plain.log));
     expect(plain.log).toMatch(/loaded:.*NativeModule http,/);

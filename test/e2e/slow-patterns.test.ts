@@ -17,7 +17,7 @@ test('a Kubernetes host with many slashes is rejected promptly', async () => {
 });
 
 test('many different filters with large regular expressions do not exhaust memory through the filter cache', async () => {
-  const terms = Array.from({ length: 35 }, () => 'Node matches "[a-z]{999}"').join(' or ');
+  const terms = Array.from({ length: 25 }, () => 'Node matches "[a-z]{999}"').join(' or ');
   for (let n = 0; n < 100; n++) {
     const filter = encodeURIComponent(`Node == "${n}" or ${terms}`);
     expect((await agent.get(`/v1/catalog/nodes?filter=${filter}`)).status).toBe(200);
@@ -25,8 +25,15 @@ test('many different filters with large regular expressions do not exhaust memor
 });
 
 // If each empty group were expanded, compiling this pattern would take minutes and exceed the test timeout.
-test('a filter with nested repetitions of empty groups is evaluated promptly', async () => {
+test('a filter with nested repetitions of empty groups is refused promptly', async () => {
   const pattern = `${'('.repeat(13)}${'()'.repeat(1900)}){1000}${')+'.repeat(12)}^no-such-node$`;
   const response = await agent.get(`/v1/catalog/nodes?filter=${encodeURIComponent(`Node matches "${pattern}"`)}`);
-  expect([response.status, response.json]).toEqual([200, []]);
+  expect([response.status, response.text]).toEqual([500, expect.stringContaining('expression too large')]);
+});
+
+test('a query template whose pattern is too large to compile is not created', async () => {
+  const Template = { Type: 'name_prefix_match', Regexp: `(?i)${String.raw`[B-\x{1E942}]`.repeat(290)}` };
+  const response = await agent.request('POST', '/v1/query', { Name: 'q', Template, Service: { Service: 'web' } });
+  expect(response.text).toContain('Invalid prepared query: Bad Regexp: error parsing regexp: expression too large');
+  expect((await agent.get('/v1/query')).json).toEqual([]);
 });

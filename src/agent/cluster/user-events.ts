@@ -33,7 +33,7 @@ export const userEventsMax = 256;
  * The maximum number of steps that the regular expression matcher may spend on the filters of one event. It is enough
  * to match thousands of services.
  */
-const filterStepsMax = 5_000_000;
+const filterStepsMax = 8_000_000;
 
 export class UserEvents implements EventApi {
   readonly #nodeName: string;

@@ -18,17 +18,12 @@ const filtersMax = 256;
  * it bounds the memory of both caches.
  */
 const cachedKeyLengthMax = 1024;
-/**
- * Matches filter expressions that may contain a counted repetition such as `a{1000}` or a nested one such as `(a+)+`,
- * written literally or with escape sequences. Such expressions are not cached, because they compile to a program far
- * larger than their text. A raw string drops carriage returns, so one could hide a `)+`.
- */
-const mayExpand = /[{\\\r]|\)\+/;
 
 type Selected<T> = readonly T[] | Promise<readonly T[]>;
 
 const selections = new WeakMap<readonly unknown[], Map<string, Selected<unknown>>>();
-const filters = new WeakMap<FilterFields, Map<string, Filter>>();
+/** A filter with regular expressions can take megabytes, so it is cached only until the next full garbage collection. */
+const filters = new WeakMap<FilterFields, Map<string, Filter | WeakRef<Filter>>>();
 
 /**
  * Returns the rows for which `keep` is true. The result is a promise if filtering takes more than one time slice.
@@ -62,7 +57,8 @@ export function filterOf(expression: string | undefined, fields: FilterFields): 
   if (!expression) return undefined;
   let cache = filters.get(fields);
   if (cache === undefined) filters.set(fields, (cache = new Map()));
-  const found = cache.get(expression);
+  const entry = cache.get(expression);
+  const found = entry instanceof WeakRef ? entry.deref() : entry;
   if (found !== undefined) {
     found.renew();
     return found;
@@ -70,10 +66,11 @@ export function filterOf(expression: string | undefined, fields: FilterFields): 
   const compiled = withCallError(() => compileFilter(expression, fields));
   const filter = Object.assign((record: object) => withCallError(() => compiled(record)), {
     renew: () => compiled.renew(),
+    hasPatterns: compiled.hasPatterns,
   });
-  if (expression.length > cachedKeyLengthMax || mayExpand.test(expression)) return filter;
+  if (expression.length > cachedKeyLengthMax) return filter;
   if (cache.size >= filtersMax) cache.clear();
-  cache.set(expression, filter);
+  cache.set(expression, filter.hasPatterns ? new WeakRef(filter) : filter);
   return filter;
 }
 

@@ -20,7 +20,7 @@ export {
   requireGatewayWithinLimit,
 } from './tables/gateway-queries.ts';
 export { joinKey } from './composite-key.ts';
-export { templateSizeProblem } from './query-template.ts';
+export { templateRegexpProblem, templateSizeProblem } from './query-template.ts';
 export { requireQuerySession } from './tables/prepared-query.ts';
 export { addHashes, hashOfText, type ListChange, type TrackedList } from './tables/tracked-list.ts';
 export { ReplicatedState } from './replicated-state.ts';

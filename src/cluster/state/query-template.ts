@@ -11,6 +11,7 @@ import {
   GoRegexpError,
   HilError,
   type HilScope,
+  isPortablePattern,
 } from '../../base/codec/index.ts';
 import { CallError, namePrefixMatch, type PreparedQuery, type ServiceQuery } from '../../base/model/index.ts';
 
@@ -23,14 +24,10 @@ export type RenderQuery = (name: string, segment: string) => PreparedQuery;
  * megabyte long.
  */
 const renderStepsMax = 1_000_000;
-/**
- * The limit for the length of a requested name times the length of the regular expression. The steps do not count the
- * members of a bracket expression, which are tested for each character of the name.
- */
-const characterTestsMax = 4096 * 4096;
 /** The maximum total length of a template's strings that contain `${`, in characters. It bounds the compile time. */
 const sourceLengthMax = 64 * 1024;
 
+type Submatch = (name: string) => readonly string[] | null;
 type Render = (scope: HilScope) => string;
 type RenderService = (scope: HilScope) => ServiceQuery;
 
@@ -44,6 +41,7 @@ export function compileQueryTemplate(query: PreparedQuery): RenderQuery {
   if (Type !== namePrefixMatch) throw new CallError(`Bad Template.Type '${Type}'`);
   const renderService = compileService(query.Service);
   const budget: GoRegexpBudget = { steps: renderStepsMax };
+  if (!isPortablePattern(Regexp)) throw new CallError(badRegexp(Regexp));
   const submatch = compileRegexp(Regexp, budget);
   const charged = (text: string): string => {
     budget.steps -= text.length;
@@ -52,7 +50,7 @@ export function compileQueryTemplate(query: PreparedQuery): RenderQuery {
   };
   const render: RenderQuery = (name, segment) => {
     budget.steps = renderStepsMax;
-    const groups = submatch(name);
+    const groups = submatch instanceof CallError ? null : submatch(name);
     const suffix = name.startsWith(query.Name) ? name.slice(query.Name.length) : name;
     const service = renderService({
       variables: {
@@ -80,10 +78,24 @@ export function compileQueryTemplate(query: PreparedQuery): RenderQuery {
     // An exhausted budget does not make the template invalid, because every version must apply the log alike.
     if (budget.steps >= 0) throw error;
   }
-  return (name, segment) => {
-    if (name.length * Regexp.length > characterTestsMax) throw tooExpensive();
-    return render(name, segment);
+  if (!(submatch instanceof CallError)) return render;
+  // For the same reason, a pattern that is too large to compile fails only when the query is executed.
+  return () => {
+    throw submatch;
   };
+}
+
+/** Returns an error message if the regular expression of a new template could be stored but not executed, or null. */
+export function templateRegexpProblem(query: PreparedQuery): string | null {
+  const { Regexp } = query.Template;
+  const compiled = isTemplate(query) && isPortablePattern(Regexp) && compileRegexp(Regexp, { steps: 0 });
+  return compiled instanceof CallError ? compiled.message : null;
+}
+
+function badRegexp(pattern: string): string {
+  const compiled = compileRegexp(pattern, { steps: 0 });
+  if (compiled instanceof CallError) return compiled.message;
+  return `Bad Regexp: too large, or with syntax that templates do not support: \`${pattern}\``;
 }
 
 /**
@@ -106,7 +118,7 @@ function tooExpensive(): CallError {
   return new CallError(`rendering the template for this name takes more than ${renderStepsMax} steps`);
 }
 
-function compileRegexp(pattern: string, budget: GoRegexpBudget): (name: string) => readonly string[] | null {
+function compileRegexp(pattern: string, budget: GoRegexpBudget): Submatch | CallError {
   if (pattern === '') return () => null;
   try {
     const submatch = compileGoSubmatch(pattern, budget);
@@ -119,7 +131,7 @@ function compileRegexp(pattern: string, budget: GoRegexpBudget): (name: string) 
     };
   } catch (error) {
     if (!(error instanceof GoRegexpError)) throw error;
-    throw new CallError(`Bad Regexp: ${error.message}`, { cause: error });
+    return new CallError(`Bad Regexp: ${error.message}`, { cause: error });
   }
 }
 

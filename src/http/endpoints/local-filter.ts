@@ -27,6 +27,5 @@ export function withFilterErrors<T>(filter: () => T): T {
  * @param own the field tables that the endpoint supports.
  */
 export function isFilterOfOtherEndpoint(expression: string, ...own: readonly FilterFields[]): boolean {
-  const isValid = (fields: FilterFields): boolean => isValidFilter(expression, fields);
-  return expression !== '' && !own.some(isValid) && filterFieldTables.some(isValid);
+  return expression !== '' && !isValidFilter(expression, ...own) && isValidFilter(expression, ...filterFieldTables);
 }

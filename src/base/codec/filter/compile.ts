@@ -2,33 +2,25 @@
  * Compiles a filter's syntax tree to a predicate. Selectors, operators and values are validated against the field table
  * once, at compile time. A match on a list of structs succeeds if any element matches, even with a negated operator.
  */
-import { messageOf, unreachable } from '../../lib/index.ts';
-import { compileGoRegexp, type GoRegexpBudget, GoRegexpBudgetError } from '../go/regexp.ts';
+import { unreachable } from '../../lib/index.ts';
 import type { FilterField, FilterFields } from './field-types.ts';
 import { FilterError, type FilterTree, type MatchOperator, parseFilter, type Quantifier } from './parser.ts';
+import { FilterPatterns } from './patterns.ts';
 
-/**
- * The maximum number of regular expression instructions that one filter may run, summed over all records. This takes
- * about half a second. One filter can contain hundreds of worst-case patterns.
- */
+/** The maximum number of steps for `any` and `all` in one filter, over all records. This takes about half a second. */
 const filterStepsMax = 20_000_000;
 /**
- * The maximum number of instructions for a single record, which takes about 50 ms. Callers can yield to the event loop
- * only between records, so this limit bounds the time for which a filter blocks it.
+ * The maximum number of steps for a single record, which takes about 50 ms. Callers can yield to the event loop only
+ * between records, so this limit bounds the time for which a filter blocks it.
  */
 const recordStepsMax = 2_000_000;
 /**
- * The maximum total size of a filter's compiled regular expressions, in instructions. They take about 6 MB, which a
- * blocking query holds while it waits.
- */
-const filterInstructionsMax = 100_000;
-/**
- * The number of instructions that one comparison inside `any` or `all` subtracts from the filter's budget, for each
+ * The number of steps that one comparison inside `any` or `all` subtracts from the filter's budget, for each
  * element. Without this cost, nested quantifiers could run for exponential time.
  */
 const comparisonSteps = 10;
 /**
- * The number of characters that a substring search inside `any` or `all` may scan per instruction of the filter's
+ * The number of characters that a substring search inside `any` or `all` may scan per step of the filter's
  * budget.
  */
 const charactersPerStep = 4;
@@ -39,6 +31,8 @@ export interface Filter {
   (record: object): boolean;
   /** Resets the budget for a new evaluation. */
   renew(): void;
+  /** Whether the filter has regular expressions, which can take far more memory than their text. */
+  readonly hasPatterns: boolean;
 }
 
 /**
@@ -47,30 +41,28 @@ export interface Filter {
  */
 export function compileFilter(expression: string, fields: FilterFields): Filter {
   let filterSteps = filterStepsMax;
-  /** The steps that remain for the current record. */
-  const budget: GoRegexpBudget = { steps: 0, instructions: filterInstructionsMax };
-  const predicate = compileTree(parseFilter(expression), {
-    fields,
-    budget,
-    variables: new Map(),
-    charge: () => undefined,
-  });
+  const scope = rootScope(fields, new FilterPatterns());
+  const { budget, patterns } = scope;
+  const predicate = compileTree(parseFilter(expression), scope);
   const filter = (record: object): boolean => {
     const recordSteps = Math.min(filterSteps, recordStepsMax);
     budget.steps = recordSteps;
+    patterns.beginRecord();
     try {
       return predicate(record);
-    } catch (error) {
-      if (!(error instanceof GoRegexpBudgetError)) throw error;
-      throw new FilterError('the regular expressions are too expensive for these records: simplify them');
     } finally {
       filterSteps -= recordSteps - budget.steps;
     }
   };
   const renew = (): void => {
     filterSteps = filterStepsMax;
+    patterns.renew();
   };
-  return Object.assign(filter, { renew });
+  return Object.assign(filter, { renew, hasPatterns: patterns.count > 0 });
+}
+
+function rootScope(fields: FilterFields, patterns: FilterPatterns): Scope {
+  return { fields, patterns, budget: { steps: 0 }, variables: new Map(), charge: () => undefined };
 }
 
 type Predicate = (value: unknown) => boolean;
@@ -83,7 +75,9 @@ interface Variable {
 
 interface Scope {
   readonly fields: FilterFields;
-  readonly budget: GoRegexpBudget;
+  readonly patterns: FilterPatterns;
+  /** The steps that remain for the current record. */
+  readonly budget: { steps: number };
   readonly variables: ReadonlyMap<string, Variable>;
   /**
    * Subtracts `steps` from the budget, for work that grows with the size of a value. It does nothing outside a
@@ -115,12 +109,12 @@ function compileTree(tree: FilterTree, scope: Scope): Predicate {
     : (record) => operands.some((operand) => operand(record));
 }
 
-type Match = FilterTree & { readonly op: 'match' } & Pick<Scope, 'budget' | 'charge'>;
+type Match = FilterTree & { readonly op: 'match' } & Pick<Scope, 'patterns' | 'variables' | 'charge'>;
 
-function compileMatch(match: Omit<Match, keyof Scope>, { fields, budget, variables, charge }: Scope): Predicate {
+function compileMatch(match: Omit<Match, keyof Scope>, { fields, patterns, variables, charge }: Scope): Predicate {
   const variable = variables.get(match.selector[0]!);
-  if (variable === undefined) return descend({ ...match, budget, charge }, { struct: fields }, 0);
-  const predicate = descend({ ...match, budget, charge }, variable.field, 1);
+  if (variable === undefined) return descend({ ...match, patterns, variables, charge }, { struct: fields }, 0);
+  const predicate = descend({ ...match, patterns, variables, charge }, variable.field, 1);
   return () => predicate(variable.value);
 }
 
@@ -260,7 +254,7 @@ function test(match: Match, field: FilterField): Predicate {
     case 'Matches':
     case 'Not Matches': {
       if (field !== 'string') throw invalidOperator(match);
-      const matches = regexp(value, match.budget);
+      const matches = match.patterns.compile(value, { isRepeated: match.variables.size > 0 });
       return operator === 'Matches' ? (actual) => matches(asText(actual)) : (actual) => !matches(asText(actual));
     }
     case 'Is Empty':
@@ -349,14 +343,6 @@ function coerceInt(match: Match): bigint {
   return sign === '-' ? -magnitude : magnitude;
 }
 
-function regexp(pattern: string, budget: GoRegexpBudget): (text: string) => boolean {
-  try {
-    return compileGoRegexp(pattern, budget);
-  } catch (error) {
-    throw new FilterError(`Failed to compile regular expression ${JSON.stringify(pattern)}: ${messageOf(error)}`);
-  }
-}
-
 const asText = (value: unknown): string => (typeof value === 'string' ? value : '');
 const asList = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 const asMap = (value: unknown): Readonly<Record<string, unknown>> =>
@@ -379,13 +365,16 @@ function invalidValue(match: Match, parser: 'ParseBool' | 'ParseInt', reason: st
   );
 }
 
-/** Returns whether `expression` can be compiled for records with these `fields`. */
-export function isValidFilter(expression: string, fields: FilterFields): boolean {
-  try {
-    compileFilter(expression, fields);
-    return true;
-  } catch (error) {
-    if (error instanceof FilterError) return false;
-    throw error;
-  }
+/** Returns whether `expression` can be compiled for records with the fields of any of these `tables`. */
+export function isValidFilter(expression: string, ...tables: readonly FilterFields[]): boolean {
+  const patterns = new FilterPatterns();
+  return tables.some((fields) => {
+    try {
+      compileTree(parseFilter(expression), rootScope(fields, patterns));
+      return true;
+    } catch (error) {
+      if (error instanceof FilterError) return false;
+      throw error;
+    }
+  });
 }

@@ -6,13 +6,13 @@ import type { GoRegexpBudget } from '../../../base/codec/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
 
 /** The steps that are added to the budget per ms. They take about 3% of a processor's time. */
-const stepsPerMs = 1_000;
+const stepsPerMs = 2_000;
 /** The steps that a message gets when the budget is used up. They are enough to match a node name. */
-const stepsMin = 2_000;
+const stepsMin = 5_000;
 /** The share of the budget that one message may use. The rest remains for the messages that follow it. */
 const messageShare = 0.8;
 /** The cost of compiling one instruction, in steps. */
-const stepsPerInstruction = 10;
+const stepsPerInstruction = 50;
 
 export class FilterBudget {
   readonly #clock: Clock;

@@ -49,7 +49,7 @@ const responsesMax = 65_536;
 const relayProtocol = 5;
 const relayFactorMax = 255;
 /** The maximum number of regular expression steps for the filters of one query, which take about 25 ms. */
-const filterStepsMax = 1_000_000;
+const filterStepsMax = 2_000_000;
 /** The name prefix of Serf's internal queries, which are never delivered to the application. */
 export const internalQueryPrefix = '_serf_';
 

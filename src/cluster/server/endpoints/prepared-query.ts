@@ -17,7 +17,7 @@ import {
   type QuerySource,
   type ServiceQuery,
 } from '../../../base/model/index.ts';
-import { meshHealth, requireQuerySession, templateSizeProblem } from '../../state/index.ts';
+import { meshHealth, requireQuerySession, templateRegexpProblem, templateSizeProblem } from '../../state/index.ts';
 import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';
 import { failOver, type OtherDatacenters } from './query-failover.ts';
 import { hasPairs, metaPairs } from '../result-filter.ts';
@@ -179,8 +179,8 @@ function queryProblem(query: PreparedQuery): string | null {
     metaProblem(Service.NodeMeta ?? {}, { reserved: true }) ??
     metaProblem(Service.ServiceMeta ?? {}, { reserved: true });
   if (badMeta !== null) return badMeta;
-  const tooLong = templateSizeProblem(query);
-  if (tooLong !== null) return tooLong;
+  const tooLarge = templateSizeProblem(query) ?? templateRegexpProblem(query);
+  if (tooLarge !== null) return tooLarge;
   if (DNS.TTL === '') return null;
   try {
     const ttlNs = parseGoDuration(DNS.TTL);

@@ -20,13 +20,10 @@ const templateStepsMax = 1_000_000;
 export const stepsPerItem = 10;
 /** The maximum length of a regular expression, in characters. */
 const patternLengthMax = 512;
-/**
- * The cost of compiling one character of a regular expression, in steps. It is high because a repetition such as
- * `a{1000}` copies the character up to 1,000 times.
- */
-const stepsPerPatternCharacter = 200;
-/** The maximum number of instructions in a compiled regular expression. */
-const instructionsMax = 5_000;
+/** The cost of compiling one instruction of a regular expression, in steps. */
+const stepsPerInstruction = 20;
+/** The number of steps of a regular expression that take as long as one step of a template. */
+const matchStepsPerStep = 5;
 
 export class TemplateBudget {
   #steps = templateStepsMax;
@@ -50,23 +47,19 @@ export class TemplateBudget {
     if (pattern.length > patternLengthMax) {
       throw new TemplateError(`a regular expression is longer than ${patternLengthMax} characters`);
     }
-    const instructions = estimateInstructions(pattern);
-    this.spend(pattern.length * stepsPerPatternCharacter + instructions);
-    // `weight` raises the cost of each matching step for slow patterns. A bracket expression is one instruction, but
-    // its members are tested one by one. Unicode classes and case folding make each test slower.
-    const members = Math.max(0, pattern.lastIndexOf(']') - pattern.indexOf('['));
-    const weight = (1 + members / 2) * (/\\[pP]|\(\?[msU]*i/.test(pattern) ? 4 : 1);
-    const allowance = { steps: 0 };
+    const instructions = this.#steps / stepsPerInstruction;
+    const allowance = { steps: 0, instructions };
     let matches: (text: string) => boolean;
     try {
       matches = compileGoRegexp(pattern, allowance);
     } catch (error) {
       if (!(error instanceof GoRegexpError)) throw error;
       throw new TemplateError(`invalid regular expression "${pattern}": ${error.message}`);
+    } finally {
+      this.spend((instructions - allowance.instructions) * stepsPerInstruction);
     }
     return (text) => {
-      this.spend(instructions);
-      const granted = this.#steps / weight;
+      const granted = this.#steps * matchStepsPerStep;
       allowance.steps = granted;
       let found = false;
       try {
@@ -75,15 +68,8 @@ export class TemplateBudget {
         if (!(error instanceof GoRegexpBudgetError)) throw error;
         this.spend(Infinity);
       }
-      this.spend((granted - allowance.steps) * weight);
+      this.spend((granted - allowance.steps) / matchStepsPerStep);
       return found;
     };
   }
-}
-
-/** Returns an upper bound on the size of the compiled program, which is the fixed cost of one match. */
-function estimateInstructions(pattern: string): number {
-  let instructions = 2 * pattern.length + 1;
-  for (const [, count] of pattern.matchAll(/(\d+),?\}/g)) instructions *= Number(count!.slice(0, 5)) + 1;
-  return Math.min(instructions, instructionsMax);
 }

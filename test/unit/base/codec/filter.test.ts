@@ -263,32 +263,46 @@ describe('compileFilter', () => {
 });
 
 describe('the regular expression budget', () => {
-  /** Each pattern takes about 120,000 steps on `record`. */
+  /** Each pattern takes about 900,000 steps on `record`. */
   const slowFilter = (patterns: number) =>
     compileFilter(
-      Array.from({ length: patterns }, (_, n) => `Output matches "(a?){400}${n}$"`).join(' or '),
+      Array.from({ length: patterns }, (_, n) => `Output matches "(?:a?){400}a{150}${n}$"`).join(' or '),
       healthCheckFilterFields,
     );
   const record = { Output: 'a'.repeat(150) };
 
-  test('one record cannot use more than a tenth of the budget', { tags: 'ci' }, () => {
-    expect(slowFilter(10)(record)).toBe(false);
-    expect(() => slowFilter(40)(record)).toThrow('too expensive');
+  test('one record cannot use the whole budget', { tags: 'ci' }, () => {
+    expect(slowFilter(2)(record)).toBe(false);
+    expect(() => slowFilter(6)(record)).toThrow('too expensive');
   });
 
   test('a filter that has used its budget on many records fails until renew() is called', { tags: 'ci' }, () => {
-    const filter = slowFilter(10);
-    expect(() => Array.from({ length: 50 }, () => filter(record))).toThrow('too expensive');
+    const filter = compileFilter('Output matches "1.{30}x"', healthCheckFilterFields);
+    const records = Array.from({ length: 10_000 }, (_, n) => ({ Output: (BigInt(n + 2) ** 20n).toString(2) }));
+    expect(() => records.some(filter)).toThrow('too expensive');
     expect(() => filter({ Output: 'x' })).toThrow('too expensive');
     filter.renew();
     expect(filter({ Output: 'x' })).toBe(false);
   });
 
-  test.each(['b'.repeat(4000), String.raw`\pN`.repeat(1000)])(
-    'large bracket expression %# uses the budget',
-    (members) => {
-      const filter = compileFilter(`Output matches \`[^${members}]{100}z\``, healthCheckFilterFields);
-      expect(() => filter(record)).toThrow('too expensive');
+  test.each([
+    [4, 'passes over any amount of text', (run: () => unknown) => expect(run()).toBe(false)],
+    [5, 'is charged for passing over the text', (run: () => unknown) => expect(run).toThrow('too expensive')],
+  ])('a filter with %i simple patterns %s', (patterns, _, check) => {
+    const terms = Array.from({ length: patterns }, (_, n) => `Output matches "error${n}"`);
+    const filter = compileFilter(terms.join(' or '), healthCheckFilterFields);
+    const large = { Output: 'a'.repeat(4096) };
+    check(() => Array.from({ length: 10_000 }, () => large).some(filter));
+  });
+
+  test.each(['timeout|refused|reset by peer', '(?i)error', '^web-[0-9]+$', '.*foo.*'])(
+    'the pattern %s works on 10,000 outputs of 4 kB',
+    { tags: 'ci' },
+    (pattern) => {
+      const filter = compileFilter(`Output matches "${pattern}"`, healthCheckFilterFields);
+      const healthy = { Output: 'HTTP GET /health: 200 OK, ready '.repeat(128) };
+      const outputs = ['web-1', 'Error: foo refused'].map((Output) => ({ Output }));
+      expect([...Array.from({ length: 10_000 }, () => healthy), ...outputs].filter(filter)).toHaveLength(1);
     },
   );
 

@@ -1,6 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { compileGoRegexp, GoRegexpError } from '../../../../../src/base/codec/index.ts';
+import {
+  compileGoRegexp,
+  GoRegexpBudgetError,
+  GoRegexpError,
+  isPortablePattern,
+} from '../../../../../src/base/codec/index.ts';
+
+const withDfa = (steps = Infinity, bytes = 1_000_000) => ({ steps, dfaMemory: { bytes } });
 
 describe('compileGoRegexp', () => {
   test.each([
@@ -44,6 +51,43 @@ describe('compileGoRegexp', () => {
     [String.raw`^a\_[\_]$`, 'a__', true],
   ])('the pattern %j applied to %j returns %j', (pattern, text, expected) => {
     expect(compileGoRegexp(pattern)(text)).toBe(expected);
+    expect(compileGoRegexp(pattern, withDfa())(text)).toBe(expected);
+    expect(isPortablePattern(pattern)).toBe(true);
+  });
+
+  const texts = 'a A aa s ſ ς σ Σ 1 a{01} -';
+  const matching = (pattern: string): string => texts.split(' ').filter(compileGoRegexp(pattern)).join(' ');
+
+  // The expected results are those of a catalog filter in Consul 1.8.7.
+  test.each([
+    [String.raw`(?i)\p{Lu}`, 'a A aa s ſ ς σ Σ a{01}'],
+    [String.raw`(?i)\P{Ll}`, '1 a{01} -'],
+    ['(?i)[[:^lower:]]', 'ς σ Σ 1 a{01} -'],
+    [String.raw`(?i)\W`, 'ς σ Σ a{01} -'],
+    [String.raw`(?i)^\w$`, 'a A s ſ 1'],
+    ['(?i)s', 's ſ'],
+    ['(?i)σ', 'ς σ Σ'],
+    ['(?)a', 'a aa a{01}'],
+    ['^a{01}$', 'a{01}'],
+    ['^a(?i)*$', 'a aa'],
+    [String.raw`^a\Q\E+$`, 'a aa'],
+    [String.raw`\P{^Any}`, texts],
+    [String.raw`\p{^Any}`, ''],
+    ['(?P<n>a)(?P<n>a)', 'aa'],
+  ])('the unusual pattern %j matches %j', (pattern, expected) => {
+    expect(matching(pattern)).toBe(expected);
+  });
+
+  test.each([
+    [String.raw`\p{Uppercase_Letter}`, 'A Σ'],
+    [String.raw`\p{Grek}`, 'ς σ Σ'],
+    [String.raw`\P{Letter}`, '1 a{01} -'],
+    [String.raw`[\p{Dash_Punctuation}s]`, 's -'],
+    [String.raw`^[^\p{^Letter}]$`, 'a A s ſ ς σ Σ'],
+    ['^[[:-A:]]?$', 'A'],
+  ])('the pattern %j, which Consul 1.8 refuses but stored data may contain, matches %j', (pattern, expected) => {
+    expect(matching(pattern)).toBe(expected);
+    expect(isPortablePattern(pattern)).toBe(true);
   });
 
   test.each([
@@ -53,7 +97,14 @@ describe('compileGoRegexp', () => {
     ['*a', 'missing argument to repetition operator: `*`'],
     ['a**', 'invalid nested repetition operator: `**`'],
     ['a{1001}', 'invalid repeat count: `{1001}`'],
-    ['((a{100}){100})', 'invalid repeat count: `(a{100}){100}`'],
+    ['((a{100}){100})', 'invalid repeat count: `{100}`'],
+    ['(?P<n', 'invalid named capture: `(?P<n`'],
+    ['(?P<n>a', 'missing closing ): `(?P<n>a`'],
+    ['[a[', 'missing closing ]: `[a[`'],
+    ['(?i-)', 'invalid or unsupported Perl syntax: `(?i-)`'],
+    [String.raw`\xg1`, 'invalid escape sequence: `\\xg1`'],
+    [String.raw`\p{Greek`, 'invalid character class range: `\\p{Greek`'],
+    [String.raw`\p{Foo}`, 'invalid character class range: `\\p{Foo}`'],
     ['[z-a]', 'invalid character class range: `z-a`'],
     ['[[:constructor:]]', 'invalid character class range: `[:constructor:]`'],
     ['(?=a)', 'invalid or unsupported Perl syntax: `(?=`'],
@@ -62,6 +113,7 @@ describe('compileGoRegexp', () => {
     ['a\\', 'trailing backslash at end of expression: ``'],
   ])('the pattern %j is rejected', (pattern, reason) => {
     expect(() => compileGoRegexp(pattern)).toThrow(`error parsing regexp: ${reason}`);
+    expect(isPortablePattern(pattern)).toBe(false);
   });
 
   test('a pattern with catastrophic backtracking takes linear time', () => {
@@ -81,6 +133,8 @@ describe('compileGoRegexp', () => {
     fc.assert(
       fc.property(pattern, fc.string({ unit: fc.constantFrom('a', 'b', '-', ' '), maxLength: 8 }), (pattern, text) => {
         expect(compileGoRegexp(pattern)(text)).toBe(new RegExp(pattern).test(text));
+        // This DFA runs out of memory during some matches.
+        expect(compileGoRegexp(pattern, withDfa(Infinity, 3000))(text)).toBe(new RegExp(pattern).test(text));
       }),
       { numRuns: 500 },
     );
@@ -104,8 +158,50 @@ describe('compileGoRegexp', () => {
   });
 });
 
-// If each empty group were expanded, compiling this pattern would take minutes and exceed the test timeout.
-test('nested repetitions of empty groups compile promptly', () => {
-  const pattern = `${'('.repeat(13)}${'()'.repeat(1900)}){1000}${')+'.repeat(12)}a`;
-  expect(['a', 'b'].map(compileGoRegexp(pattern))).toEqual([true, false]);
+test.each([
+  ['case folding of large ranges', `(?i)${String.raw`[B-\x{1E942}]`.repeat(290)}`],
+  ['a repeated long group', `(?:${'ab'.repeat(600)}){1000}`],
+  ['a repetition after a flag group', `(?:${'ab'.repeat(600)})(?i){1000}`],
+  ['a count with a leading zero', `(?:${'ab'.repeat(600)}){1000}(?i){00}`],
+  ['nested repetitions of empty groups', `${'('.repeat(13)}${'()'.repeat(1900)}){1000}${')+'.repeat(12)}a`],
+  ['many Unicode classes', String.raw`\pL`.repeat(1300)],
+  ['many long names of Unicode classes', String.raw`\p{Letter}\p{Number}\p{Symbol}\p{Separator}`],
+  ['too many characters', 'a'.repeat(4097)],
+])('a pattern with %s is refused before it is compiled', (_, pattern) => {
+  expect(() => compileGoRegexp(pattern)).toThrow('expression too large');
+});
+
+// These cases fail if a new version of re2js no longer uses the members that the budget depends on.
+describe('the budget', () => {
+  /** Returns a text of a and b that has no short period. */
+  const irregular = (length: number): string =>
+    Array.from({ length }, (_, at) => (Math.sin(at * at) > 0 ? 'a' : 'b')).join('');
+
+  test.each([
+    ['the backtracker', '(a?){50}c', 'a'.repeat(1000), { steps: 50_000 }],
+    ['the NFA', '(a?){500}c', 'a'.repeat(1000), { steps: 50_000 }],
+    ['a pattern that could be matched in one pass', `^(?:${'()'.repeat(100)}a)*$`, 'a'.repeat(1000), { steps: 50_000 }],
+    ['searching for a long literal', 'aba{1000}', 'a'.repeat(10_000), { steps: 10_000 }],
+    ['building a DFA', 'a.{20}c', irregular(1000), withDfa(50_000)],
+    ['passing over a text', '[cd]', 'a'.repeat(100_000), withDfa(50_000)],
+    ['passing over a text with an anchored pattern', '^.*c', 'a'.repeat(100_000), withDfa(50_000)],
+  ])('%s is charged', (_, pattern, text, budget) => {
+    expect(() => compileGoRegexp(pattern, budget)(text)).toThrow(GoRegexpBudgetError);
+  });
+
+  test('a DFA makes the cost of a text independent of the size of the pattern', () => {
+    expect(compileGoRegexp('(a?){50}c', withDfa(200_000))('a'.repeat(100_000))).toBe(false);
+  });
+
+  test.each([{ steps: 5000 }, withDfa(5000)])('an anchored pattern does not pay for the rest of the text', (budget) => {
+    expect(compileGoRegexp('^(web|db)-1', budget)('a'.repeat(100_000))).toBe(false);
+  });
+
+  test('a DFA stops growing when its memory is used up, and the result stays right', () => {
+    const budget = withDfa(Infinity, 20_000);
+    const matches = compileGoRegexp('a.{20}c', budget);
+    expect([irregular(2000), `${irregular(2000)}${'a'.repeat(21)}c`].map(matches)).toEqual([false, true]);
+    expect(budget.dfaMemory.bytes).toBeLessThanOrEqual(0);
+    expect(budget.dfaMemory.bytes).toBeGreaterThan(-1000);
+  });
 });

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, namePrefixMatch, type PreparedQuery } from '../../../../../src/base/model/index.ts';
-import { type Command, StateStore } from '../../../../../src/cluster/state/index.ts';
+import { type Command, StateStore, templateRegexpProblem } from '../../../../../src/cluster/state/index.ts';
 import { register } from '../helpers.ts';
 
 const dc = { Datacenter: 'dc1' };
@@ -231,9 +231,32 @@ describe('template limits', () => {
     expect(store.queries.resolve('a'.repeat(4096), '')).toBeDefined();
   });
 
-  test('a lookup fails if a large bracket expression would be tested on a long name', () => {
-    create(`[${'b'.repeat(4000)}]`, { Service: 'web' });
-    expect(() => store.queries.resolve('a'.repeat(5000), '')).toThrow('more than 1000000 steps');
+  // Every server must apply a command in the same way, whatever its library for regular expressions accepts.
+  test.each([
+    String.raw`^(\p{Letter}+)-1$`,
+    '^(?P<n>[a-z]+)-(?P<n>1)$',
+    `^([a-z]+)|${'a{1000}'.repeat(4)}a{988}`,
+    `${'(?:'.repeat(198)}([a-z]+)${')'.repeat(198)}`,
+  ])('the portable pattern %# is stored and executed', (Regexp) => {
+    create(Regexp, { Service: '${match(1)}' });
+    expect(resolved('web-1')).toBe('web');
+  });
+
+  test.each([
+    '(?)a',
+    'a(?i)*',
+    String.raw`\p{Emoji}`,
+    `${'a{1000}'.repeat(4)}a{998}`,
+    `${'('.repeat(200)}${')'.repeat(200)}`,
+  ])('the pattern %#, which compiles but is not portable, is not stored', (Regexp) => {
+    expect(() => create(Regexp, {})).toThrow('Bad Regexp: too large, or with syntax that templates do not support');
+  });
+
+  test('a portable pattern that is too large to compile is stored, and fails only when it is executed', () => {
+    create(`(?i)${String.raw`[B-\x{1E942}]`.repeat(290)}`, { Service: '${match(1)}' });
+    const [stored] = store.queries.list().result;
+    expect(() => resolved('web')).toThrow('expression too large');
+    expect(templateRegexpProblem(stored!)).toContain('expression too large');
   });
 
   test(
