@@ -1,6 +1,6 @@
 /**
  * The commands of deploy/cluster.sh that the manuals of released versions document, and the files that those versions
- * leave. Entries are added, and never changed or removed. test/e2e/deployment covers `deploy` and `rollout`.
+ * leave. An entry may go only with a step in the changelog. test/e2e/deployment covers `deploy` and `rollout`.
  */
 
 export interface ReleasedCommand {

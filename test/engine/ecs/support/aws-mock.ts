@@ -11,8 +11,6 @@ export interface InstanceRecord {
   readonly id: string;
   readonly address: string;
   readonly stack: Stack;
-  /** A tag of the stack's launch template that did not exist when the instance was launched. */
-  readonly missingTag?: string;
 }
 
 const metadataToken = 'simulated-metadata-token';
@@ -84,8 +82,7 @@ export class AwsMock {
       case 'ec2 describe-instances':
         return authorized('ec2:DescribeInstances', '*', () => {
           const [, key, value] = /^Name=tag:(.+),Values=(.+)$/.exec(option('--filters')) ?? [];
-          const [, lacking] = /\?!contains\(Tags\[]\.Key, '(\w+)'\)/.exec(option('--query')) ?? [];
-          const found = this.#tagged(key, value).filter((each) => lacking === undefined || each.missingTag === lacking);
+          const found = this.#tagged(key, value);
           return [200, found.map(({ id }) => id).join('\t')];
         });
       case 'cloudformation signal-resource':
