@@ -115,8 +115,8 @@ export function portLabelsOf(serviceOnHost: ServiceOnHost): Readonly<Record<stri
 }
 
 /**
- * A program need not listen on every exposed port, so these ports are exempt from `registrator.default_check`. The user's
- * own check for all ports is meant for those in the file, or else for the image's lowest one.
+ * A program need not listen on every exposed port, so these ports are exempt from the wait for a port and from
+ * `registrator.default_check`. The user's own check for all ports is meant for those in the file, or else for the image's lowest one.
  */
 function checkExemptions(
   serviceOnHost: ServiceOnHost,

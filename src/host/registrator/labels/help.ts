@@ -45,7 +45,7 @@ export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_HTTP=/health, SERVICE_CHECK_HTTPS=/health':
     'Request this path. A 2xx response is passing, and 429 is a warning.',
   'SERVICE_CHECK_TCP=true':
-    'Passes if the port accepts TCP connections. `false` opts out of `registrator.default_check`.',
+    'Passes if the port accepts TCP connections. `false` opts out of the [wait for the port](registration.md#the-wait-for-a-port) and of `registrator.default_check`.',
   'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
   'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':

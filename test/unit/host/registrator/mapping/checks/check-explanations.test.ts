@@ -108,7 +108,7 @@ describe('a check is explained without its query and arguments', () => {
     ['TCP', {}, ['label SERVICE_CHECK_HTTP=/', 'label SERVICE_CHECK_TCP=true']],
     ['UDP', udp, []],
   ])('a %s port without a check gets suitable suggestions', (_protocol, setup, settings) => {
-    const because = 'no check is configured, so the service is always considered healthy';
+    const because = 'no check is configured, so a failure of the service is not noticed';
     expect(explanationOf(mapChecks({}, setup), 'check')).toEqual(['', because, ...settings]);
   });
 });
