@@ -14,16 +14,18 @@ const ports = { http: 21_500, dns: 21_600 };
 const startPeriodMs = 60_000;
 const timeout = 240_000;
 
-/** The container's first process is `sleep`, which does not reap. */
-const serving = (address: string): string[] => [...withPrograms, 'sh', '-c', `httpd -p ${address}; exec sleep 1000000`];
+/** The server ends when the test creates a file. The container's first process is then `sleep`, which does not reap. */
+function dyingLater(replacement: string): string[] {
+  const first = 'httpd -f -p 80 & until [ -e /tmp/end ]; do sleep 1; done; kill $!; wait';
+  return [...withPrograms, 'sh', '-c', `${first}; ${replacement}; exec sleep 1000000`];
+}
 
 const containers: Readonly<Record<string, readonly string[]>> = {
-  loopback: ['-p', '80', ...serving('127.0.0.1:80')],
-  'wrong-port': ['-p', '80', '--memory=256m', '--pids-limit=512', ...serving('0.0.0.0:3000')],
-  'spare-port': ['-p', '80', '-p', '443', ...serving('80')],
-  worker: ['--expose=80', '-P', ...withPrograms],
-  'no-shell': ['-p', '80', 'acme/bare'],
-  'few-processes': ['-p', '80', '--pids-limit=20', ...withPrograms],
+  loopback: ['-p', '80', ...dyingLater('httpd -p 127.0.0.1:80')],
+  'wrong-port': ['-p', '80', '--memory=256m', '--pids-limit=512', ...dyingLater('httpd -p 0.0.0.0:3000')],
+  'spare-port': ['-p', '80', '-p', '443', ...dyingLater('httpd -p 80')],
+  worker: ['--expose=80', '-P', ...dyingLater('true')],
+  'few-processes': ['-p', '80', '--pids-limit=20', ...dyingLater('true')],
 };
 
 interface Report {
@@ -68,9 +70,17 @@ describe.skipIf(engineSkipReason({ own: true }))('doctor beside instances withou
 
   const listProcesses = (): Promise<string[][]> => Promise.all(Object.keys(containers).map((name) => engine.top(name)));
 
-  test('it names a wrong port and a server on loopback, and leaves no process or container', async () => {
+  test('it names the ports that have died after their start, and leaves no process or container', async () => {
+    const startPeriod = setTimeout(startPeriodMs);
+    await waitUntil('all servers to be in DNS', async () => {
+      const instances = (await agent.get('/v1/health/service/plain?passing')).json as readonly unknown[];
+      const spare = (await agent.get('/v1/health/service/plain-80?passing')).json as readonly unknown[];
+      return instances.length + spare.length === Object.keys(containers).length;
+    });
+    for (const name of Object.keys(containers)) await engine.api.exec(name, ['touch', '/tmp/end']);
+    await waitUntil('the servers to end', async () => !(await listProcesses()).flat().join().includes('/tmp/end'));
+    await startPeriod;
     const processes = await listProcesses();
-    await setTimeout(startPeriodMs);
     let last: Report | undefined;
     const { warnings, uncheckedInstances } = await waitUntil(
       () => `doctor to examine all containers, not:\n${JSON.stringify(last?.uncheckedInstances)}`,
@@ -87,13 +97,14 @@ describe.skipIf(engineSkipReason({ own: true }))('doctor beside instances withou
         .map(({ text }) => text)
         .toSorted(),
     ).toEqual([
+      expect.stringContaining('few-processes listens on no TCP port'),
       expect.stringContaining('loopback listens only on 127.0.0.1:80'),
       expect.stringContaining('wrong-port listens on 0.0.0.0:3000, and not on port 80'),
     ]);
     expect(uncheckedInstances).toEqual({
-      working: 2,
-      failing: 2,
-      unjudged: { only_exposed: 1, unreadable: 1, near_limit: 1 },
+      working: 1,
+      failing: 3,
+      unjudged: { only_exposed: 1 },
     });
     expect(await listProcesses()).toEqual(processes);
     expect((await engine.docker('ps', '-aq')).split('\n')).toHaveLength(processes.length);

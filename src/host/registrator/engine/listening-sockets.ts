@@ -1,5 +1,5 @@
 /** Reads the listeners and the accept queue of a container's port, for a diagnosis. */
-import type { DockerEngine, ExecOptions } from '../../../base/interfaces/index.ts';
+import type { DockerEngine } from '../../../base/interfaces/index.ts';
 import { type ListeningSockets, messageOf, parseSocketTables, unreadSockets } from '../../../base/lib/index.ts';
 import { commandOf, readSocketTables, type TableRequest } from './socket-tables.ts';
 
@@ -32,24 +32,4 @@ export async function readListeningSockets(
   } catch (error) {
     return unreadSockets(`the container cannot run grep, and no other container can read them: ${messageOf(error)}`);
   }
-}
-
-/** `tables` is undefined after a timeout, and if the container cannot print them, as in an image without the program. */
-export async function readOwnSocketTables(
-  engine: DockerEngine,
-  container: string,
-  signal: AbortSignal,
-  options: Pick<ExecOptions, 'skipsShellProbe'> = {},
-): Promise<{ readonly tables: string | undefined; readonly timedOut: boolean; readonly isTruncated: boolean }> {
-  const command = {
-    argv: commandOf(request),
-    timeoutMs: request.timeoutMs,
-    outputBytesMax: request.bytesMax,
-    ...options,
-  };
-  const result = await engine.exec(container, command, signal).catch(() => undefined);
-  const timedOut = result?.timedOut === true;
-  const output = Buffer.from(result?.output ?? []).toString('latin1');
-  const isTruncated = (result?.outputBytesTotal ?? 0) > request.bytesMax;
-  return { tables: !timedOut && output.includes('local_address') ? output : undefined, timedOut, isTruncated };
 }
