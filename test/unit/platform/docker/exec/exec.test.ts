@@ -69,9 +69,9 @@ beforeEach(() => {
   const client = {
     getContainer: () => ({
       top: async () => ({ Titles: ['PID', 'PPID', 'CMD'], Processes: listedProcesses }),
-      exec: async ({ abortSignal: _, ...body }: { abortSignal: AbortSignal; Cmd: string[]; Env: string[] }) => {
+      exec: async (body: { Cmd: string[]; Env: string[] }) => {
         if (body.Cmd.join(' ') === '/bin/sh -c exit') return { id: 'shell' };
-        createdExecs.push(body);
+        createdExecs.push({ ...body, abortSignal: undefined });
         expect(body.Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}-1000ms$/);
         return { id: `exec${commands.push(body.Cmd)}` };
       },
