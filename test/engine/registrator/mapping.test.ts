@@ -598,12 +598,12 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host:8058' }],
   },
   {
-    title: 'CHECK_TCP without a port applies to TCP ports but not to UDP ports',
+    title: 'CHECK_TCP without a port also applies to the UDP twin of a TCP port',
     run: '-p 5305:53/tcp -p 5305:53/udp acme/udp httpd -f -p 53',
     env: ['SERVICE_CHECK_TCP=yes', 'SERVICE_CHECK_INTERVAL=1s'],
     services: [
       { id: '53', name: 'udp-53', at: 'host:5305', checks: [{ type: 'tcp', status: 'passing' }] },
-      { id: '53:udp', name: 'udp-53', at: 'host:5305', tags: ['udp'] },
+      { id: '53:udp', name: 'udp-53', at: 'host:5305', tags: ['udp'], checks: [{ type: 'tcp', status: 'passing' }] },
     ],
   },
   {
@@ -644,16 +644,10 @@ const rows: readonly Row[] = [
     notes: ['SERVICE_CHECK_INTERVAL: "bogus" is not a duration'],
   },
   {
-    title: 'an unknown check kind registers the service with a warning check',
+    title: 'an unknown check kind causes a note, but no check',
     run: '-p 8049:80 acme/one',
     env: ['SERVICE_CHECK_HTPP=/health'],
-    services: [
-      {
-        name: 'one',
-        at: 'host:8049',
-        checks: [{ type: 'ttl', status: 'warning', output: 'did you mean SERVICE_CHECK_HTTP?' }],
-      },
-    ],
+    services: [{ name: 'one', at: 'host:8049' }],
     notes: ['did you mean SERVICE_CHECK_HTTP?'],
   },
   {
