@@ -123,13 +123,14 @@ test(
   { tags: 'ci' },
   async () => {
     const { Report } = await new SimulatedHost(single, 'h0', 0).build();
+    const Address = '192.0.2.1';
     const send = (Node: string, bytes: number) =>
-      single.call('Internal.ReportHost', { Node, Version: '', Report, Decisions: new Uint8Array(bytes) });
+      single.call('Internal.ReportHost', { Node, Address, Version: '', Report, Decisions: new Uint8Array(bytes) });
     await expect(send('h0', 1)).rejects.toThrow('not in the catalog');
     const bytes = hostReportBytesMax - 200;
     const fitting = hostReportsBytesMax / hostReportBytesMax;
     for (let number = 0; number <= fitting; number++) {
-      await single.call('Catalog.Register', { Node: `h${number}`, Address: '192.0.2.1' });
+      await single.call('Catalog.Register', { Node: `h${number}`, Address });
       if (number < fitting) await send(`h${number}`, bytes);
     }
     await expect(send(`h${fitting}`, bytes)).rejects.toThrow('exceeds the limit');
