@@ -19,7 +19,7 @@ import { CallError, namePrefixMatch, type PreparedQuery, type ServiceQuery } fro
 export type RenderQuery = (name: string, segment: string) => PreparedQuery;
 
 /**
- * The maximum number of steps for rendering a template once. A step is one instruction of the regular expression or one
+ * The maximum number of steps for rendering a template once. A step is one step of the regular expression or one
  * interpolated character. The limit is needed because rendering blocks the event loop and a requested name can be a
  * megabyte long.
  */

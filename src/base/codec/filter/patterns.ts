@@ -10,19 +10,21 @@ const recordStepsMax = 4_000_000;
 /** The memory for the DFAs of one filter, in bytes. A blocking query holds it while it waits. */
 const dfaBytesMax = 2 * 1024 * 1024;
 /** The number of steps that take as long as compiling one instruction. */
-const stepsPerInstruction = 130;
+const stepsPerInstruction = 170;
 /** A filter is simple if it has at most these numbers of instructions in each pattern and in total. */
-const simple = { patternInstructions: 600, instructions: 5_000 };
+const simple = { patternInstructions: 2_200, instructions: 5_000 };
 /**
  * A simple filter with up to this many patterns, all outside `any` and `all`, is not charged for passing over the
  * texts. Like `contains`, it then works on any number of records.
  */
 const freeScansMax = 4;
-/** Other simple filters are charged this share, which allows about 30 million characters. */
-const simpleScanShare = 1 / 3;
+/** Other simple filters are charged this factor, which allows about 25 million characters. */
+const simpleScanFactor = 1 / 3;
+/** Large filters are charged more, because their DFAs do not stay in the processor's cache. */
+const largeScanFactor = 1.5;
 
 export class FilterPatterns {
-  readonly #budget = { steps: 0, instructions: compileCostMax, scanShare: 0, dfaMemory: { bytes: dfaBytesMax } };
+  readonly #budget = { steps: 0, instructions: compileCostMax, scanFactor: 0, dfaMemory: { bytes: dfaBytesMax } };
   readonly #compiled = new Map<string, (text: string) => boolean>();
   /** The steps that earlier records have used, plus those that the current record was given. */
   #granted = 0;
@@ -42,9 +44,9 @@ export class FilterPatterns {
     const { instructions } = budget;
     const matches = this.#compiled.get(pattern) ?? this.#compile(pattern);
     this.#compiled.set(pattern, matches);
-    if (++this.#count > freeScansMax || isRepeated) budget.scanShare ||= simpleScanShare;
+    if (++this.#count > freeScansMax || isRepeated) budget.scanFactor ||= simpleScanFactor;
     if (instructions - budget.instructions > simple.patternInstructions || this.#instructions > simple.instructions) {
-      budget.scanShare = 1;
+      budget.scanFactor = largeScanFactor;
     }
     return (text) => {
       try {

@@ -263,7 +263,7 @@ describe('compileFilter', () => {
 });
 
 describe('the regular expression budget', () => {
-  /** Each pattern takes about 900,000 steps on `record`. */
+  /** Each pattern takes more than 2 million steps on `record`. */
   const slowFilter = (patterns: number) =>
     compileFilter(
       Array.from({ length: patterns }, (_, n) => `Output matches "(?:a?){400}a{150}${n}$"`).join(' or '),
@@ -272,8 +272,8 @@ describe('the regular expression budget', () => {
   const record = { Output: 'a'.repeat(150) };
 
   test('one record cannot use the whole budget', { tags: 'ci' }, () => {
-    expect(slowFilter(2)(record)).toBe(false);
-    expect(() => slowFilter(6)(record)).toThrow('too expensive');
+    expect(slowFilter(1)(record)).toBe(false);
+    expect(() => slowFilter(2)(record)).toThrow('too expensive');
   });
 
   test('a filter that has used its budget on many records fails until renew() is called', { tags: 'ci' }, () => {

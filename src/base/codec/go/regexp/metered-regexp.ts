@@ -7,7 +7,7 @@ import type { RE2JS } from 're2js';
 
 /** The work that patterns may still do. Several patterns can share one budget. */
 export interface GoRegexpBudget {
-  /** One step is one executed instruction, which takes about 10 ns. */
+  /** One step takes about 10 ns. */
   steps: number;
   /** The number of instructions that may still be compiled. One takes about 1 µs. By default there is no limit. */
   instructions?: number;
@@ -16,8 +16,8 @@ export interface GoRegexpBudget {
    * object makes each pattern discard its DFA.
    */
   dfaMemory?: { bytes: number };
-  /** The share of the cost of passing over a text that is charged. The default is 1. */
-  scanShare?: number;
+  /** The factor for the cost of passing over a text. The default is 1. */
+  scanFactor?: number;
 }
 
 /** The error that a match throws when the steps of its budget are exhausted. */
@@ -28,7 +28,7 @@ const matchSteps = 10;
 /** The cost of passing over one character, in steps. */
 const characterSteps = 0.7;
 /** The cost of an instruction while a transition of the DFA is computed, in steps. */
-const dfaInstructionSteps = 6;
+const dfaInstructionSteps = 7;
 /** The fixed cost of computing a transition of the DFA, in steps. */
 const transitionSteps = 250;
 /** The fixed cost of creating a DFA, in steps and in bytes. */
@@ -36,8 +36,10 @@ const dfaSteps = 1_000;
 const dfaBytes = 2_048;
 /** A DFA sorts the ranges of all instructions when it is created. A pattern with more bounds than this gets none. */
 const dfaBoundsMax = 200_000;
-/** A class with more bounds than this, such as `\pL`, triples the cost of an instruction. */
+/** A class with more bounds than this, such as `\pL`, makes an instruction slower. */
 const smallClassBounds = 64;
+/** The cost of an instruction in the backtracker and the NFA, in steps. */
+const nfaSteps = { smallClasses: 2, largeClasses: 4 };
 /** The longest literal prefix that is searched with `indexOf`, which can take quadratic time for a longer one. */
 const prefixLengthMax = 250;
 /** The number of capture groups that are copied in the time of one step. */
@@ -94,7 +96,8 @@ export class MeteredRegexp {
     this.#engine = engine;
     this.#meter = { budget, instructions: inst, instructionSteps: 1 };
     this.#isAnchored = ((engine.cond as number) & beginsText) !== 0;
-    this.#instructionSteps = inst.some(({ runes }) => runes.length > smallClassBounds) ? 3 : 1;
+    const hasLargeClass = inst.some(({ runes }) => runes.length > smallClassBounds);
+    this.#instructionSteps = hasLargeClass ? nfaSteps.largeClasses : nfaSteps.smallClasses;
     const program = Object.create(Object.getPrototypeOf(engine.prog) as object, { inst: { get: meteredInstructions } });
     engine.prog = Object.assign(program, others, { meter: this.#meter });
     // The prefilter passes over the text up to 32 times.
@@ -128,7 +131,7 @@ export class MeteredRegexp {
     // An anchored pattern ends early. Without a DFA, it first clears a table that takes as long as 100 characters.
     const anchoredLength = this.#engine.lazyDFA === noDfa ? Math.min(length, 100) : 2 * this.#read;
     const characters = this.#isAnchored ? anchoredLength : length;
-    spend(budget, (matchSteps + characters * characterSteps) * (budget.scanShare ?? 1));
+    spend(budget, (matchSteps + characters * characterSteps) * (budget.scanFactor ?? 1));
   }
 
   #replaceDfa(memory: GoRegexpBudget['dfaMemory']): void {
