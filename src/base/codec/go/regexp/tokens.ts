@@ -1,16 +1,6 @@
 /** Splits a pattern into tokens, so that it can be checked before `re2js` spends time on it. */
 
-export type TokenKind =
-  | 'quote'
-  | 'flags'
-  | 'open'
-  | 'close'
-  | 'or'
-  | 'repeat'
-  | 'bracket'
-  | 'class'
-  | 'assert'
-  | 'char';
+type TokenKind = 'quote' | 'flags' | 'open' | 'close' | 'or' | 'repeat' | 'bracket' | 'class' | 'assert' | 'char';
 
 export type Token = { readonly text: string } & (
   | { readonly kind: Exclude<TokenKind, 'bracket'> }
