@@ -5,7 +5,7 @@ import { graceMs, type ProxiedCheck, tcpBehindProxy } from './behind-proxy.ts';
 import type { CheckTarget } from './published-port.ts';
 
 /** One run of the container that has published a port. */
-export interface PortPublisher {
+interface PortPublisher {
   readonly container: string;
   readonly startedAt: string;
 }

@@ -10,7 +10,7 @@ import {
 } from './socket-tables.ts';
 import { isSandboxed } from './table-obstacles.ts';
 
-export type ListenerReading = { readonly kind: 'read'; readonly listeners: readonly Listener[] } | UnreadTables;
+type ListenerReading = { readonly kind: 'read'; readonly listeners: readonly Listener[] } | UnreadTables;
 
 /** The lines that a command prints of each table. A server can have millions of connections. */
 const linesMax = 4_096;
