@@ -76,7 +76,8 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
     async () => {
       await compose('exec', '-T', '--index', '1', 'shop', 'killall', 'httpd');
       await waitForBackends(8080, [replicas[1]!]);
-      expect(await curl('http://127.0.0.1:8500/v1/health/state/critical')).toContain('closed immediately');
+      const critical: unknown = JSON.parse(await curl('http://127.0.0.1:8500/v1/health/state/critical'));
+      expect(critical).toMatchObject([{ ServiceID: 'traefik-box:traefik-shop-1:80', Type: 'http' }]);
     },
   );
 });
