@@ -1,7 +1,7 @@
 /** Derives the displayed health of an instance from its checks. */
 import { portWaitOf } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
-import { checkTypeName, reportsStart, summarizeOutput } from './check-text.ts';
+import { checkTypeName, reportsStart, runsCommand, summarizeOutput } from './check-text.ts';
 import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
 import { followsPortWait, portWaitIn, withoutUnusedPorts } from './port-waits.ts';
@@ -101,7 +101,10 @@ export function isStarting(checks: readonly HealthCheck[]): boolean {
   const hasOtherCause = others.some(
     (check) => check.Status === 'critical' && !reportsStart(check) && (!check.ServiceID || checkTypeName(check) === ''),
   );
-  return !hasOtherCause && (checks.some(reportsStart) || checks.some((check) => portWaitOf(check) === 'starting'));
+  const wait = portWaitIn(checks);
+  // The command of an unused port waits until the start period ends.
+  const hasWaitingCommand = wait === 'unused' && checks.some((check) => runsCommand(check) && followsPortWait(check));
+  return !hasOtherCause && (checks.some(reportsStart) || wait === 'starting' || hasWaitingCommand);
 }
 
 /** Returns whether all checks pass, apart from those that an unused port makes critical. */

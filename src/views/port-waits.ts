@@ -13,14 +13,15 @@ export const followsPortWait = (check: HealthCheck): boolean =>
   check.Status === 'critical' && (check.Type === 'alias' || (runsCommand(check) && check.Output === ''));
 
 /**
- * Omits the checks that are critical only because a port is unused, which is no failure.
+ * Omits the checks that are critical only because a port is unused, which is no failure. A command stays, because it
+ * runs after the container's start period at the latest.
  * @param checks The checks of any instances of one node.
  */
 export function withoutUnusedPorts(checks: readonly HealthCheck[]): readonly HealthCheck[] {
   const unusedIds = new Set(checks.flatMap((check) => (portWaitOf(check) === 'unused' ? check.ServiceID : [])));
   if (unusedIds.size === 0) return checks;
   return checks.filter(
-    (check) => !unusedIds.has(check.ServiceID) || (portWaitOf(check) === undefined && !followsPortWait(check)),
+    (check) => !unusedIds.has(check.ServiceID) || (portWaitOf(check) === undefined && check.Type !== 'alias'),
   );
 }
 

@@ -54,8 +54,6 @@ export class PassHistory {
     // The wait for a port disappears instead of passing, and an alias check only repeats the others.
     const tests = withoutUnusedPorts(checks).filter((it) => portWaitOf(it) === undefined && it.Type !== 'alias');
     if (tests.length > 0) passes.checks ||= tests.every(({ Status }) => Status === 'passing');
-    // A command never runs once its port has turned out to be unused.
-    else if (checks.length > 0 && passes.checks === false) delete passes.checks;
     if (deployment.health !== undefined) passes.healthcheck ||= deployment.health === 'healthy';
     this.#passes.set(id, passes);
   }

@@ -51,7 +51,7 @@ export function createLocalBackend(
         .filter((checkId) => !checkId.startsWith(serviceMaintenanceCheckPrefix))
         .map((checkId) => {
           const { check } = state.checks.get(checkId)!;
-          return [checkId, { status: check.Status, output: check.Output, type: check.Type }] as const;
+          return [checkId, { status: check.Status, output: check.Output, type: check.Type, name: check.Name }] as const;
         }),
     );
     return {

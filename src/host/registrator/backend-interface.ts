@@ -22,7 +22,15 @@ export interface RegisteredService {
   /** The reason for the service's maintenance mode. Undefined if it is not in maintenance mode. */
   readonly maintenanceReason?: string | undefined;
   /** The service's checks in the backend, by check ID. */
-  readonly checks: ReadonlyMap<string, { readonly status: string; readonly output: string; readonly type: string }>;
+  readonly checks: ReadonlyMap<string, RegisteredCheck>;
+}
+
+interface RegisteredCheck {
+  readonly status: string;
+  readonly output: string;
+  readonly type: string;
+  /** Undefined if the backend does not report it. */
+  readonly name?: string;
 }
 
 /** Describes what currently uses a service ID and a set of check IDs in the backend. */

@@ -43,7 +43,7 @@ describe('an unused port', () => {
   test.each<[string, string[], Definition['labels'], Partial<FakeContainerSpec>]>([
     ['beside a working one', open, {}, twoPorts],
     ['with an alias', open, { SERVICE_81_ALIAS: 'admin' }, twoPorts],
-    ['with a command that never runs', open, { SERVICE_81_CHECK_EXEC: 'probe' }, twoPorts],
+    ['with a command of its own', open, { SERVICE_81_CHECK_EXEC: 'probe' }, twoPorts],
     ['that is only exposed', [], {}, onlyExposed],
     ['that is only exposed and has a command', [], command, onlyExposed],
   ])('%s is no failure', async (_, listeners, labels, spec) => {
@@ -62,13 +62,19 @@ describe('an unused port', () => {
     expect(JSON.stringify(toVerdictRows(host))).not.toMatch(/critical|hasNeverPassed/);
   });
 
-  test('whose command has waited during the start does not count as never having passed', async () => {
-    const readers = await start([], { SERVICE_81_CHECK_EXEC: 'probe' }, twoPorts);
-    await readers.host.clock.advance(20_000);
+  test('with a command is starting until that command has passed', async () => {
+    const readers = await start(open, { SERVICE_81_CHECK_EXEC: 'probe' }, twoPorts);
+    await readers.host.clock.advance(50_000);
     expect((await readers.fetchHost()).containers[0]!.verdict).toEqual({ state: 'starting', hasNeverPassed: true });
-    readers.host.listeners.set(readers.id, open);
     await readers.host.clock.advance(20_000);
     expect((await readers.fetchHost()).containers[0]!.verdict).toEqual({ state: 'running' });
+  });
+
+  test('does not let a deployment accept a container whose command fails', async () => {
+    const readers = await start([], command, onlyExposed);
+    readers.host.engine.onExec = (_id, { argv }) => ({ exitCode: argv[0] === 'grep' ? 0 : 1 });
+    expect((await readers.deploy()).word).toBe('waiting');
+    await expectAgreement(readers, 'unhealthy', true);
   });
 
   test('does not excuse a failing HEALTHCHECK', async () => {

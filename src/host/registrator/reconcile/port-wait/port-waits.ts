@@ -3,7 +3,7 @@
  * then removed: a proxy such as Fabio routes to an instance if any one of its checks passes.
  */
 import type { Clock, ContainerInspect, DockerEngine } from '../../../../base/interfaces/index.ts';
-import { portWaitCheckId, waitAtMost } from '../../../../base/lib/index.ts';
+import { portWaitCheckId, portWaitNamed, waitAtMost } from '../../../../base/lib/index.ts';
 import { restoredCheckPrefix } from '../../../../base/model/index.ts';
 import type { RegisteredService } from '../../backend-interface.ts';
 import { type ContainerFacts, networkOwnerOf } from '../../container/container-facts.ts';
@@ -11,7 +11,7 @@ import type { ListenerWatches } from '../../engine/listener-watch.ts';
 import { mayHaveFirewallRules } from '../../engine/port-redirection.ts';
 import type { Mapping } from '../../mapping/map-container.ts';
 import type { OpenedPorts } from './opened-ports.ts';
-import { RunWait } from './run-wait.ts';
+import { RunWait, type RunWaitDeps } from './run-wait.ts';
 import { withWaitChecks } from './wait-check.ts';
 
 /** A run is new for this long after its start, in ms, if it has begun after the registrator. */
@@ -38,7 +38,7 @@ interface PortWaitsDeps extends PortWaitResources {
 
 export interface WaitingMapping {
   readonly mapping: Mapping;
-  /** The time until the end of the start period, in ms, if a check changes then. */
+  /** The time until the end of the start period, in ms. The check may change then. */
   readonly recheckMs?: number;
 }
 
@@ -70,13 +70,13 @@ export class PortWaits {
     const known = this.#runs.get(inspect.Id);
     const run = known?.isOfRun(inspect) === true ? known : await this.#begin(facts, mapping, registered);
     run.update(facts, mapping.services);
-    const waiting = new Set(registered.filter(({ id, checks }) => checks.has(portWaitCheckId(id))).map(({ id }) => id));
-    const closed = run.closedPorts((id) => waiting.has(id));
+    const names = new Map(registered.map(({ id, checks }) => [id, checks.get(portWaitCheckId(id))?.name]));
+    const closed = run.closedPorts((id) => portWaitNamed(names.get(id) ?? ''));
     if (closed.size === 0) return { mapping };
-    const isStarting = [...closed.values()].some(({ state }) => state === 'starting');
+    const leftMs = run.startPeriodLeftMs();
     return {
       mapping: { ...mapping, services: withWaitChecks(mapping.services, closed) },
-      ...(isStarting && { recheckMs: Math.max(run.startPeriodLeftMs(), 0) }),
+      ...(leftMs > 0 && { recheckMs: leftMs }),
     };
   }
 
@@ -86,12 +86,10 @@ export class PortWaits {
    */
   observe(containerId: string, inspect: ContainerInspect | undefined): void {
     if (inspect?.State?.Running !== true || inspect.State.Restarting === true) this.#forget(containerId);
-    // A sidecar may set its rules and remove itself, so that no later search finds it.
-    const ownerId = inspect !== undefined && mayHaveFirewallRules(inspect) ? networkOwnerOf(inspect) : undefined;
-    const ofOwner = this.#runs.get(ownerId ?? '');
-    if (ofOwner === undefined) return;
-    ofOwner.acceptRedirection();
-    this.#deps.onChange(ownerId!);
+    const ownerRef = inspect !== undefined && mayHaveFirewallRules(inspect) ? networkOwnerOf(inspect) : undefined;
+    if (ownerRef === undefined) return;
+    for (const [id, run] of this.#runs)
+      if (run.usesNetworkOf(ownerRef) && run.acceptRedirection()) this.#deps.onChange(id);
   }
 
   async #begin(facts: ContainerFacts, mapping: Mapping, registered: readonly RegisteredService[]): Promise<RunWait> {
@@ -101,22 +99,23 @@ export class PortWaits {
     const startedMs = Date.parse(startedAt);
     // The engine's clock may differ from the agent's. The run then counts as not new, which withholds nothing.
     const isNew = startedMs >= this.#beginWallMs && Math.abs(clock.wallMs() - startedMs) < newRunMs;
+    const isHidden = registered.every(({ id: serviceId, checks }) => checks.has(restoredCheckPrefix + serviceId));
     this.#runs.get(id)?.end();
-    const deps = {
+    const deps: RunWaitDeps = {
       clock,
       engine,
       stopping,
       isNew,
+      readsMin: isNew || isHidden ? 1 : 2,
       opened: await opened.of(id, startedAt),
       watch: watches.of(engine, facts.inspect),
-      onOpened: (ports: readonly number[]) => opened.record(id, { startedAt, ports }),
+      onOpened: (ports) => opened.record(id, { startedAt, ports }),
       onChange: () => onChange(id),
     };
     const run = new RunWait(deps, facts);
     this.#runs.set(id, run);
     run.update(facts, mapping.services);
     // The step must not delay other changes of services that callers can already see.
-    const isHidden = registered.every(({ id: serviceId, checks }) => checks.has(restoredCheckPrefix + serviceId));
     const evidence = isHidden && state?.Paused !== true ? run.firstEvidence() : undefined;
     if (evidence !== undefined)
       await waitAtMost(clock, firstReadsMs[isNew ? 'newRun' : 'otherRun'], evidence, stopping);

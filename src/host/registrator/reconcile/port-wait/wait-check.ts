@@ -5,15 +5,12 @@ import { labelSetting } from '../../mapping/decisions.ts';
 import type { DesiredService } from '../../mapping/definition/desired-service.ts';
 import { withDigest } from '../../mapping/ownership-metadata.ts';
 
-/** The number of other ports that the output names. */
-const namedPortsMax = 5;
-
 export interface ClosedPort {
   readonly port: number;
   readonly state: PortWaitState;
   /** The loopback address on which the container listens instead. */
   readonly loopback: string | undefined;
-  /** The TCP ports on which it listens instead, if it has a network namespace of its own. */
+  /** Some of the TCP ports on which it listens instead, if the closed one is a failure. */
   readonly otherPorts: readonly number[];
 }
 
@@ -64,6 +61,5 @@ function describe({ port, state, loopback, otherPorts }: ClosedPort): string {
     return `the container listens on port ${port} only at ${loopback}, which callers cannot reach; listen on 0.0.0.0 instead`;
   const closed = `nothing in the container listens on port ${port}`;
   if (state === 'starting') return `${closed} yet`;
-  const named = state === 'failing' ? otherPorts.slice(0, namedPortsMax) : [];
-  return named.length === 0 ? closed : `${closed}; it listens on ${named.join(', ')}`;
+  return otherPorts.length === 0 ? closed : `${closed}; it listens on ${otherPorts.join(', ')}`;
 }

@@ -1,7 +1,8 @@
 // A TCP service without a network check enters DNS when its port listens. The cases run the whole path on a virtual clock.
 import { describe, expect, test } from 'vitest';
 import { portWaitOf } from '../../../../../src/base/lib/index.ts';
-import { agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
+import { type AgentOnHost, agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
+import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 
 const open = ['0.0.0.0:80'];
 const healthcheck = { Test: ['CMD', 'true'] };
@@ -9,25 +10,29 @@ const twoPorts = { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '808
 
 async function setUp(options = {}) {
   /** The IDs of the services that have had the check at any moment. */
-  const withheld = new Set();
+  const withheld = new Set<string>();
+  const names = new Set<string>();
   const host = await agentOnHost(options, undefined, (event) => {
-    if ('check' in event && portWaitOf(event.check) !== undefined) withheld.add(event.check.ServiceID);
+    if ('check' in event && portWaitOf(event.check) !== undefined) {
+      withheld.add(event.check.ServiceID);
+      names.add(event.check.Name);
+    }
   });
-  const reads = [];
-  const commands = [];
+  const reads: number[] = [];
+  const commands: number[] = [];
   const exec = { durationMs: 0 };
   host.engine.onExec = (_id, { argv }) => {
     (argv[0] === 'grep' ? reads : commands).push(host.clock.monotonicMs());
     return argv[0] === 'grep' ? exec : {};
   };
-  const start = (listeners, spec = {}) => {
+  const start = (listeners: readonly string[], spec: Partial<FakeContainerSpec> = {}) => {
     const id = host.run(8080, spec);
     host.listeners.set(id, listeners);
     return id;
   };
   const checks = () => [...host.state.checks.values()].map(({ check }) => check);
   const states = () => checks().flatMap((check) => portWaitOf(check) ?? []);
-  return { host, withheld, reads, commands, exec, start, checks, states };
+  return { host, withheld, names, reads, commands, exec, start, checks, states };
 }
 
 describe('a new container', () => {
@@ -86,7 +91,7 @@ describe('a new container', () => {
     const { host, reads, start } = await setUp();
     start([]);
     await host.clock.advance(1_800_000);
-    const pauses = reads.slice(1).map((atMs, index) => Math.round((atMs - reads[index]) / 10) * 10);
+    const pauses = reads.slice(1).map((atMs, index) => Math.round((atMs - reads[index]!) / 10) * 10);
     expect(pauses).toEqual(pauses.toSorted((a, b) => a - b));
     expect([pauses[0], pauses.at(-1)]).toEqual([250, 60_000]);
   });
@@ -202,7 +207,9 @@ describe('there is no wait', () => {
   });
 });
 
-test.each([
+type Action = (host: AgentOnHost, id: string) => void;
+
+test.each<[string, Action, Action]>([
   ['an outage of the engine', ({ engine }) => engine.down(), ({ engine }) => engine.up()],
   ['a pause', ({ engine }, id) => engine.pause(id), ({ engine }, id) => engine.unpause(id)],
 ])('a closed port stays absent during and after %s', async (_title, begin, end) => {
@@ -271,7 +278,8 @@ describe('at a start of the agent', () => {
     ['a table that never arrives', 60_000, 0],
     ['a listener that closes for a moment', 0, 100],
   ])('the first wait never withholds %s', async (_title, durationMs, closedMs) => {
-    for (const isRegistered of [true, false]) {
+    // A service that is not registered loses nothing while its listener is closed.
+    for (const isRegistered of closedMs > 0 ? [true] : [true, false]) {
       const { host, withheld, exec, start } = await setUp({ waitForPort: false });
       const id = start(closedMs > 0 ? [] : open);
       await host.clock.advance(100);
@@ -282,6 +290,22 @@ describe('at a start of the agent', () => {
       expect(await host.portsAfter(120_000)).toEqual([8080]);
       expect(withheld.size).toBe(0);
     }
+  });
+
+  test('an unused port stays so, its UDP twin stays in DNS, and it is read once a minute', async () => {
+    const { host, withheld, reads, start, names } = await setUp();
+    const published = { '80/tcp': [{ HostPort: '8080' }], '80/udp': [{ HostPort: '8081' }] };
+    start(['0.0.0.0:80/udp'], { published, labels: { SERVICE_80_NAME: 'web', SERVICE_ID: '' } });
+    await host.clock.advance(120_000);
+    await host.restartRegistrator();
+    const lists = host.engine.requestCount('list');
+    reads.length = 0;
+    expect(await host.portsAfter(50_000)).toEqual([8081]);
+    expect([[...names], withheld.size, reads.length]).toEqual([['Unused port'], 1, 2]);
+    // One list is for the first scan, and one for sidecars.
+    expect(host.engine.requestCount('list') - lists).toBe(2);
+    await host.clock.advance(600_000);
+    expect(reads).toHaveLength(12);
   });
 
   test('a closed port that was listed leaves DNS', async () => {
@@ -344,6 +368,16 @@ describe('the first run of a command', () => {
     host.listeners.set(id, open);
     for (const each of [plain.host, host]) expect(await each.portsAfter(30_000)).toEqual([8080]);
     expect(reads).toHaveLength(plain.reads.length);
+  });
+
+  test('comes after the start period if the port is unused, so that a failing worker is noticed', async () => {
+    const { host, commands } = await setUp();
+    const id = host.engine.run({ name: 'worker', exposed: ['80/tcp'], networkMode: 'host', labels });
+    host.listeners.set(id, []);
+    await host.clock.advance(59_000);
+    expect(commands).toEqual([]);
+    await host.clock.advance(7000);
+    expect(commands).not.toEqual([]);
   });
 
   test.each([
