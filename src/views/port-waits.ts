@@ -36,7 +36,7 @@ export function isHarmlessPortWait(checkName = '', output = ''): boolean {
 }
 
 /** @param port The port inside the container. */
-export function closedPortRemedy(port: number | string, state: 'unused' | 'failing'): string {
+export function closedPortRemedy(port: number, state: 'unused' | 'failing'): string {
   const ignore =
     state === 'unused'
       ? `If it is not meant for callers, nothing needs to change; SERVICE_${port}_IGNORE=true removes its service.`

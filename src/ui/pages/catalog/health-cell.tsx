@@ -28,7 +28,7 @@ export function HealthCell(props: {
         )}
       </span>
       {health.line !== '' && (
-        <small class={isHealthy(health.state) || health.isUnused ? 'calm' : 'cause'} title={health.line}>
+        <small class={isHealthy(health.state) ? 'calm' : 'cause'} title={health.line}>
           <bdi dir="ltr">{health.line}</bdi>
         </small>
       )}

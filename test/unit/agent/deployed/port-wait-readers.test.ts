@@ -28,8 +28,10 @@ async function expectAgreement(readers: Readers, state: string, isFailing: boole
 }
 
 function checkGauges({ host: { state, clock } }: Readers): Record<string, number> {
-  const gauges = {};
-  const gauge = (key, value, labels) => key.at(-1) === 'checks' && (gauges[labels[0].value] = value);
+  const gauges: Record<string, number> = {};
+  const gauge = (key: string[], value: number, labels: { value: string }[]): void => {
+    if (key.at(-1) === 'checks') gauges[labels[0]!.value] = value;
+  };
   const cluster = {
     role: { hasLeader: () => true, stats: () => ({}) },
     knownServers: {},
