@@ -16,6 +16,7 @@ const worker = { restart: 'always' };
 const published = { ports: [{ target: 80 }] };
 const server = { ...worker, ...published };
 const checked = { ...server, labels: { SERVICE_CHECK_EXEC: 'probe', SERVICE_CHECK_INTERVAL: '2s' } };
+const reporting = { ...server, labels: { SERVICE_CHECK_TTL: '1h' } };
 const clusterPort = { SERVICE_CLUSTER_PORTS: '80' };
 
 const checkExitsWith =
@@ -27,6 +28,10 @@ const after =
   (seconds: number, behavior: Behavior): Behavior =>
   (readers) =>
     void readers.host.clock.after(seconds * 1000, () => behavior(readers));
+
+/** Updates the TTL check. A label's command has no exit code for a warning. */
+const reports = (status: 'passing' | 'warning'): Behavior =>
+  after(1, ({ host }) => void host.registry.updateTtlCheck([...host.state.checks.keys()][0]!, status, 'output'));
 
 const exits =
   (exitCode: number): Behavior =>
@@ -97,7 +102,7 @@ test.each<[string, 'works' | 'fails', Definition, Behavior, states: string]>([
 });
 
 test.each<[string, boolean, Definition, Behavior]>([
-  ['a check in the state warning', false, checked, checkExitsWith(1)],
+  ['a check in the state warning', false, reporting, reports('warning')],
   ['a crash after every 4 s', false, server, restarts(1, 4)],
   ['batches of 4 s', true, worker, restarts(0, 4)],
   ['batches of 4 s and a port', true, server, restarts(0, 4)],
@@ -174,14 +179,14 @@ describe('an unchanged container that recycles itself with a nonzero code', () =
 
 describe('a check in the state warning', () => {
   test.each([
-    ['has never passed', 1, false, false],
-    ['has passed earlier', 0, false, true],
-    ['is older than the agent', 1, true, true],
-  ])('of a container that %s', async (_, firstExitCode, restartsAgent, succeeds) => {
-    const readers = await Readers.create(checked);
-    checkExitsWith(firstExitCode)(readers);
+    ['has never passed', 'warning', false, false],
+    ['has passed earlier', 'passing', false, true],
+    ['is older than the agent', 'warning', true, true],
+  ] as const)('of a container that %s', async (_, firstStatus, restartsAgent, succeeds) => {
+    const readers = await Readers.create(reporting);
+    reports(firstStatus)(readers);
     await readers.deploy();
-    checkExitsWith(1)(readers);
+    reports('warning')(readers);
     if (restartsAgent) await readers.restartAgent();
     await readers.host.clock.advance(30_000);
     expect(await readers.deployAgain()).toEqual({ succeeds, warning: expect.stringContaining('state "warning"') });

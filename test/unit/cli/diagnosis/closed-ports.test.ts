@@ -1,6 +1,6 @@
 // Asks `doctor NAME` about names whose instances wait for their ports.
 import { expect, test } from 'vitest';
-import { portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../src/base/lib/index.ts';
+import { callMetaKeys, portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../src/base/lib/index.ts';
 import { diagnose, instance, reported } from './scene.ts';
 
 function waiting(name: string, port: number, state: PortWaitState) {
@@ -15,6 +15,7 @@ function waiting(name: string, port: number, state: PortWaitState) {
 
 test('a virtual name works beside its unused port', async () => {
   const instances = [instance('web-80'), waiting('web-81', 81, 'unused')];
+  for (const { Service } of instances) Object.assign(Service.Meta, { [callMetaKeys.baseName]: 'web' });
   const { hasFailed, output } = await diagnose('web.virtual.consul', { instances });
   expect(hasFailed, output).toBe(false);
   expect(output).not.toContain('81');

@@ -10,9 +10,8 @@ const alias = { labels: { SERVICE_NAME: 'web', SERVICE_ALIAS: 'other' } };
 const twoPorts = { published: { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] } };
 
 async function opensAfter(seconds: number, spec: Partial<FakeContainerSpec>) {
-  let timeline: Timeline | undefined;
-  const host = await agentOnHost({}, undefined, (event) => timeline?.recordLocalEvent(event, () => undefined));
-  timeline = new Timeline(host.clock);
+  const host = await agentOnHost({}, undefined, (event) => timeline.recordLocalEvent(event, () => undefined));
+  const timeline = new Timeline(host.clock);
   const id = host.run(8080, spec);
   host.listeners.set(id, []);
   await host.clock.advance(seconds * 1000);
