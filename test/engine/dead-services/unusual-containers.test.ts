@@ -47,7 +47,8 @@ const healthy: Record<string, Setup> = {
       '--label=SERVICE_IGNORE=true',
       '--network=container:redirected',
       '--cap-add=NET_ADMIN',
-      ...withTools(redirect),
+      // An agent cannot inspect a container that is gone before it has handled the start.
+      ...withTools(`${redirect}; sleep 5`),
     ],
   ],
   restricted: (publish) => [

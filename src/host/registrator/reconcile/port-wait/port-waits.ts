@@ -3,7 +3,7 @@
  * then removed: a proxy such as Fabio routes to an instance if any one of its checks passes.
  */
 import type { Clock, ContainerInspect, DockerEngine } from '../../../../base/interfaces/index.ts';
-import { portWaitCheckId, portWaitNamed, waitAtMost } from '../../../../base/lib/index.ts';
+import { BoundedMap, portWaitCheckId, portWaitNamed, waitAtMost } from '../../../../base/lib/index.ts';
 import { restoredCheckPrefix } from '../../../../base/model/index.ts';
 import type { RegisteredService } from '../../backend-interface.ts';
 import { type ContainerFacts, networkOwnerOf } from '../../container/container-facts.ts';
@@ -21,6 +21,9 @@ const newRunMs = 5_000;
  * other one without it.
  */
 const firstReadsMs = { newRun: 500, otherRun: 5_000 } as const;
+
+/** The number of network namespaces whose sidecar with firewall rules is remembered. */
+const redirectedMax = 1_024;
 
 /** What the registrators of one agent share. */
 export interface PortWaitResources {
@@ -47,6 +50,8 @@ export class PortWaits {
   readonly #beginWallMs: number;
   /** The waits of the running containers, by container ID. */
   readonly #runs = new Map<string, RunWait>();
+  /** The owners of network namespaces that such a sidecar has joined. It may remove itself before a search for it. */
+  readonly #redirected = new BoundedMap<true>({ entriesMax: redirectedMax });
 
   constructor(deps: PortWaitsDeps) {
     this.#deps = deps;
@@ -88,6 +93,7 @@ export class PortWaits {
     if (inspect?.State?.Running !== true || inspect.State.Restarting === true) this.#forget(containerId);
     const ownerRef = inspect !== undefined && mayHaveFirewallRules(inspect) ? networkOwnerOf(inspect) : undefined;
     if (ownerRef === undefined) return;
+    this.#redirected.set(ownerRef, true);
     for (const [id, run] of this.#runs)
       if (run.usesNetworkOf(ownerRef) && run.acceptRedirection()) this.#deps.onChange(id);
   }
@@ -115,6 +121,7 @@ export class PortWaits {
     const run = new RunWait(deps, facts);
     this.#runs.set(id, run);
     run.update(facts, mapping.services);
+    if (this.#redirected.get((facts.owner ?? facts.inspect).Id) === true) run.acceptRedirection();
     // The step must not delay other changes of services that callers can already see.
     const evidence = isHidden && state?.Paused !== true ? run.firstEvidence() : undefined;
     if (evidence !== undefined)
@@ -125,6 +132,7 @@ export class PortWaits {
   #forget(containerId: string): void {
     this.#runs.get(containerId)?.end();
     this.#runs.delete(containerId);
+    this.#redirected.delete(containerId);
     this.#deps.watches.forget(containerId);
     this.#deps.opened.forget(containerId);
   }

@@ -1,5 +1,6 @@
 // A TCP service without a network check enters DNS when its port listens. The cases run the whole path on a virtual clock.
 import { describe, expect, test } from 'vitest';
+import { sleep } from '../../../../../src/base/interfaces/index.ts';
 import { portWaitOf } from '../../../../../src/base/lib/index.ts';
 import { type AgentOnHost, agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
@@ -193,6 +194,21 @@ describe('there is no wait', () => {
     expect(await host.portsAfter()).toEqual([8080]);
     await host.restartRegistrator();
     expect(await host.portsAfter(300_000)).toEqual([8080]);
+  });
+
+  test('if a sidecar has removed itself before the owner of its network is mapped', async () => {
+    const { host, start } = await setUp();
+    const inspect = host.engine.inspectContainer.bind(host.engine);
+    const id = start(['0.0.0.0:15001']);
+    host.engine.inspectContainer = async (ref, signal) => {
+      if (ref === id) await sleep(host.clock, 100);
+      return await inspect(ref, signal);
+    };
+    const hostConfig = { CapAdd: ['NET_ADMIN'] };
+    const sidecar = host.engine.run({ name: 'rules', networkMode: `container:${id}`, hostConfig, autoRemove: true });
+    await host.clock.advance(10);
+    host.engine.die(sidecar);
+    expect(await host.portsAfter(1000)).toEqual([8080]);
   });
 
   test('after several reads have failed, until one succeeds', async () => {
