@@ -1,13 +1,14 @@
 // Tests the built agent as the sidecar of an ECS task, with mock task metadata and a real server.
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import type { ServerResponse } from 'node:http';
+import { createServer, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type HealthCheck, type Member, memberStatus, type NodeService } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';
+import { freePorts } from '../../helpers/free-ports.mjs';
 import { MockTaskMetadata, taskAddress, type TaskContainer } from '../../helpers/mocks/mock-task-metadata.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
@@ -48,6 +49,8 @@ async function createTask(options: TestAgentOptions = {}): Promise<{ task: MockT
       node_name: undefined,
       retry_interval: '1s',
       retry_join: [`127.0.0.1:${server.ports.serf_lan}`],
+      // No program listens on the ports of the mock's containers.
+      registrator: { wait_for_port: false },
       ...options.config,
     },
     env: { ...task.env, DOCKER_HOST: '', ...options.env },
@@ -100,6 +103,21 @@ function waitForRequests(task: MockTaskMetadata, count: number): Promise<unknown
 }
 
 const throttle = (response: ServerResponse): void => void response.writeHead(429).end('You have reached the limit');
+
+test.skipIf(process.platform !== 'linux')(
+  'a service passes once its port listens in the task',
+  { timeout: timeoutMs },
+  async () => {
+    const [port] = await freePorts(1);
+    const { task, agent } = await createTask({ config: { registrator: {} } });
+    task.add('web', { Labels: { SERVICE_NAME: 'late', SERVICE_PORT: String(port) } });
+    await agent.start();
+    await waitForStatus('late', 'critical');
+    const program = createServer().listen(port, '0.0.0.0');
+    onTestFinished(() => void program.close());
+    await waitForStatus('late', 'passing');
+  },
+);
 
 describe('the life cycle of a task', { timeout: timeoutMs }, () => {
   let task: MockTaskMetadata;

@@ -443,7 +443,7 @@ describe('the registry', () => {
       port: 80,
       tags: ['a'],
       meta: { k: 'v' },
-      checks: [{ id: 't', ttlMs: 60_000 }],
+      checks: [{ id: 't', name: 'timer', ttlMs: 60_000 }],
     });
     await backend.setCheckStatus('t', 'passing', 'healthy');
     expect((await backend.list()).get('h:c:80')).toEqual({
@@ -454,7 +454,7 @@ describe('the registry', () => {
       port: 80,
       tags: ['a'],
       meta: { k: 'v' },
-      checks: new Map([['t', { status: 'passing', output: 'healthy', type: 'ttl' }]]),
+      checks: new Map([['t', { status: 'passing', output: 'healthy', type: 'ttl', name: 'timer' }]]),
     });
     await backend.deregister('h:c:80');
     expect((await backend.list()).size).toBe(0);

@@ -133,7 +133,7 @@ test('an intermediate CA or the certificate itself can be trusted without the ro
   };
   expect(await outputOf(leaf, intermediate)).toContain('200 OK');
   expect(await outputOf(leaf, leaf)).toContain('200 OK');
-  expect(await outputOf(leaf, leaf, 'other.test')).toContain('does not match');
+  expect(await outputOf(leaf, leaf, 'other.test')).toContain("x509: Host: other.test. is not cert's CN: web.test");
   expect(await outputOf(leaf, await issue('sibling', root))).toContain('unknown authority');
   expect(await outputOf(expired, expired)).toContain('expired');
 });
@@ -143,5 +143,5 @@ test('the handshake with a server without secure renegotiation continues only wi
   const serverHello = Buffer.from(`160303002a020000260303${'11'.repeat(32)}00c02f00`, 'hex');
   const url = `https://127.0.0.1:${await serve(() => serverHello)}/`;
   expect((await check(url)).output).toContain('unsafe legacy renegotiation');
-  expect((await check(url, { skipVerify: true })).output).toContain('connection reset');
+  expect((await check(url, { skipVerify: true })).output).toMatch(/: EOF$/);
 });
