@@ -10,6 +10,7 @@ export function containedClock(clock: Clock, logger: Logger): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs(),
+    ...(clock.cpuMs && { cpuMs: () => clock.cpuMs!() }),
     after: (delayMs, callback) =>
       clock.after(delayMs, () => {
         try {

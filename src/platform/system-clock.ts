@@ -30,6 +30,11 @@ export class SystemClock implements Clock {
     return Date.now();
   }
 
+  cpuMs(): number {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  }
+
   after(delayMs: number, callback: () => void): Timer {
     // A delay of 0 uses `setImmediate`, because `setTimeout` waits at least 1 ms. Time-sliced work would lose that 1 ms
     // each time it yields.

@@ -37,3 +37,16 @@ test('a query template whose pattern is too large to compile is not created', as
   expect(response.text).toContain('Invalid prepared query: Bad Regexp: error parsing regexp: expression too large');
   expect((await agent.get('/v1/query')).json).toEqual([]);
 });
+
+// Each output is within the limit for one record, so only the measured CPU time can end this filter.
+test('a filter that is slow on every check is refused', async () => {
+  const Checks = Array.from({ length: 400 }, (_, n) => ({
+    Name: `check-${n}`,
+    Output: (BigInt(n + 1000) ** 190n).toString(2),
+  }));
+  await agent.put('/v1/catalog/register', { Node: 'slow', Address: '192.0.2.1', Checks }, token);
+  const filtered = (pattern: string) =>
+    agent.get(`/v1/health/node/slow?filter=${encodeURIComponent(`Output matches "${pattern}"`)}`);
+  expect((await filtered('1.{900}x')).text).toContain('too expensive');
+  expect((await filtered('^1[01]+$')).json).toHaveLength(400);
+});

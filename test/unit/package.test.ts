@@ -84,7 +84,7 @@ test('every bundled package is in the SBOM and has a licence notice', () => {
 });
 
 test('packages whose internals the build or the agent relies on have exact versions', () => {
-  for (const name of ['@grpc/grpc-js', 'docker-modem', 'dockerode', 'fastify', 'pino', 're2js'])
+  for (const name of ['@grpc/grpc-js', 'docker-modem', 'dockerode', 'fastify', 'pino'])
     expect(dependencies[name]).toMatch(/^\d+\.\d+\.\d+$/);
 });
 

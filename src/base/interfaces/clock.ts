@@ -9,6 +9,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Milliseconds since 1970 UTC. Use it only for times that users or other programs see. */
   wallMs(): number;
+  /** The CPU time that this process has used, in ms. A simulated clock has none. */
+  cpuMs?(): number;
   /**
    * Calls `callback` once, no earlier than `delayMs` (>= 0) from now. A delay of minutes may fire up to 250 ms late. A
    * real timer does not keep the process alive.

@@ -53,7 +53,7 @@ export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (
  * Compiles an expression to a predicate. Returns undefined for an empty expression.
  * @throws CallError with Consul's message.
  */
-export function filterOf(expression: string | undefined, fields: FilterFields): Filter | undefined {
+export function filterOf(clock: Clock, expression: string | undefined, fields: FilterFields): Filter | undefined {
   if (!expression) return undefined;
   let cache = filters.get(fields);
   if (cache === undefined) filters.set(fields, (cache = new Map()));
@@ -63,7 +63,7 @@ export function filterOf(expression: string | undefined, fields: FilterFields): 
     found.renew();
     return found;
   }
-  const compiled = withCallError(() => compileFilter(expression, fields));
+  const compiled = withCallError(() => compileFilter(expression, fields, clock));
   const filter = Object.assign((record: object) => withCallError(() => compiled(record)), {
     renew: () => compiled.renew(),
     hasPatterns: compiled.hasPatterns,

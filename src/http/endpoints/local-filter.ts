@@ -1,13 +1,14 @@
 /** Compiles and classifies the `filter` parameter on the agent. */
 import { compileFilter, FilterError, isValidFilter } from '../../base/codec/index.ts';
+import type { Clock } from '../../base/interfaces/index.ts';
 import { type FilterFields, filterFieldTables } from '../../base/model/index.ts';
 import { HttpError } from '../response.ts';
 
 const always = (): boolean => true;
 
 /** Compiles a filter. The empty filter matches every record. @throws HttpError if it is invalid. */
-export function localFilter(expression: string, fields: FilterFields): (record: object) => boolean {
-  return expression === '' ? always : withFilterErrors(() => compileFilter(expression, fields));
+export function localFilter(clock: Clock, expression: string, fields: FilterFields): (record: object) => boolean {
+  return expression === '' ? always : withFilterErrors(() => compileFilter(expression, fields, clock));
 }
 
 /** @throws HttpError if the filter is invalid or takes too long. */

@@ -2,6 +2,7 @@
  * Compiles a filter's syntax tree to a predicate. Selectors, operators and values are validated against the field table
  * once, at compile time. A match on a list of structs succeeds if any element matches, even with a negated operator.
  */
+import type { Clock } from '../../interfaces/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import type { FilterField, FilterFields } from './field-types.ts';
 import { FilterError, type FilterTree, type MatchOperator, parseFilter, type Quantifier } from './parser.ts';
@@ -37,21 +38,22 @@ export interface Filter {
 
 /**
  * Compiles `expression` for records with these `fields`.
+ * @param clock measures the time of regular expressions. Pass it wherever a client's filter is applied to many records.
  * @throws FilterError with Consul's text.
  */
-export function compileFilter(expression: string, fields: FilterFields): Filter {
+export function compileFilter(expression: string, fields: FilterFields, clock?: Clock): Filter {
   let filterSteps = filterStepsMax;
-  const scope = rootScope(fields, new FilterPatterns());
+  const scope = rootScope(fields, new FilterPatterns(clock));
   const { budget, patterns } = scope;
   const predicate = compileTree(parseFilter(expression), scope);
   const filter = (record: object): boolean => {
     const recordSteps = Math.min(filterSteps, recordStepsMax);
     budget.steps = recordSteps;
-    patterns.beginRecord();
     try {
       return predicate(record);
     } finally {
       filterSteps -= recordSteps - budget.steps;
+      patterns.endRecord();
     }
   };
   const renew = (): void => {
@@ -109,13 +111,16 @@ function compileTree(tree: FilterTree, scope: Scope): Predicate {
     : (record) => operands.some((operand) => operand(record));
 }
 
-type Match = FilterTree & { readonly op: 'match' } & Pick<Scope, 'patterns' | 'variables' | 'charge'>;
+type Match = FilterTree & { readonly op: 'match' } & Pick<Scope, 'patterns' | 'charge'>;
 
 function compileMatch(match: Omit<Match, keyof Scope>, { fields, patterns, variables, charge }: Scope): Predicate {
   const variable = variables.get(match.selector[0]!);
-  if (variable === undefined) return descend({ ...match, patterns, variables, charge }, { struct: fields }, 0);
-  const predicate = descend({ ...match, patterns, variables, charge }, variable.field, 1);
-  return () => predicate(variable.value);
+  const predicate = descend({ ...match, patterns, charge }, variable?.field ?? { struct: fields }, variable ? 1 : 0);
+  const isPattern = match.operator === 'Matches' || match.operator === 'Not Matches';
+  return (record) => {
+    if (!isPattern) patterns.pause();
+    return predicate(variable === undefined ? record : variable.value);
+  };
 }
 
 function compileQuantifier(quantifier: Quantifier, scope: Scope): Predicate {
@@ -254,7 +259,7 @@ function test(match: Match, field: FilterField): Predicate {
     case 'Matches':
     case 'Not Matches': {
       if (field !== 'string') throw invalidOperator(match);
-      const matches = match.patterns.compile(value, { isRepeated: match.variables.size > 0 });
+      const matches = match.patterns.compile(value);
       return operator === 'Matches' ? (actual) => matches(asText(actual)) : (actual) => !matches(asText(actual));
     }
     case 'Is Empty':

@@ -62,7 +62,7 @@ function listHandlers(
   return {
     'Catalog.ListDatacenters': () => Promise.resolve([datacenter]),
     'Catalog.ListNodes': async (request, signal) => {
-      const filter = filterOf(request.Filter, nodeFilterFields);
+      const filter = filterOf(clock, request.Filter, nodeFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const key = filter || pairs ? JSON.stringify([pairs, request.Filter]) : '';
       const reply = await queries.run(
@@ -118,7 +118,7 @@ function listHandlers(
         }
       }
       const tags = request.TagFilter && !Connect ? (request.ServiceTags ?? []) : [];
-      const filter = filterOf(request.Filter, serviceNodeFilterFields);
+      const filter = filterOf(clock, request.Filter, serviceNodeFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const key = tags.length > 0 || pairs || filter ? JSON.stringify([tags, pairs, request.Filter]) : '';
       const reply = await queries.run(
@@ -163,7 +163,7 @@ function nodeHandlers(endpoint: EndpointDependencies): Handlers<'Catalog.NodeSer
     request: CallRequest<'Catalog.NodeServiceList'>,
     signal: AbortSignal | undefined,
   ): Promise<QueryMeta & { readonly found: { readonly Node: Node; readonly list: readonly NodeService[] } | null }> => {
-    const filter = filterOf(request.Filter, nodeServiceFilterFields);
+    const filter = filterOf(clock, request.Filter, nodeServiceFilterFields);
     const { found, ...meta } = await queries.run(
       request,
       (watch) => {

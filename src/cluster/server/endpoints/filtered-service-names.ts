@@ -44,7 +44,7 @@ export async function listMatchingServices(
 ): Promise<CallReply<'Catalog.ListServices'>> {
   const isHealthFilter =
     !!Filter && !isValidFilter(Filter, serviceNodeFilterFields) && isValidFilter(Filter, checkServiceNodeFilterFields);
-  const filter = filterOf(Filter, isHealthFilter ? checkServiceNodeFilterFields : serviceNodeFilterFields);
+  const filter = filterOf(clock, Filter, isHealthFilter ? checkServiceNodeFilterFields : serviceNodeFilterFields);
   const recordOf = (row: CheckServiceNode): object => (isHealthFilter ? row : serviceNodeOf(row.Node, row.Service));
   const pairs = metaPairs(NodeMetaFilters);
   const { Nodes, ...meta } = await readInstances(query);

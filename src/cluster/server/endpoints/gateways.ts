@@ -45,7 +45,7 @@ export function gatewayHandlers(
         signal,
       ),
     'Internal.ServiceDump': async (request, signal) => {
-      const filter = filterOf(request.Filter, checkServiceNodeFilterFields);
+      const filter = filterOf(clock, request.Filter, checkServiceNodeFilterFields);
       const kind = request.UseServiceKind === true ? (request.ServiceKind ?? '') : undefined;
       const { sources, ...meta } = await sourcesFor(request, signal);
       const all = await instancesOf(clock, sources);

@@ -35,7 +35,7 @@ export function healthHandlers(
     read: (watch?: string[]) => IndexedResult<readonly HealthCheck[]>,
     view?: RequiredView,
   ): Promise<QueryMeta & { readonly HealthChecks: readonly HealthCheck[] }> => {
-    const filter = filterOf(request.Filter, healthCheckFilterFields);
+    const filter = filterOf(clock, request.Filter, healthCheckFilterFields);
     const pairs = metaPairs(request.NodeMetaFilters);
     if (pairs !== undefined) await queries.prepare({ read: 'nodes' });
     const { checks, nodes, ...meta } = await queries.run(
@@ -79,7 +79,7 @@ export function healthHandlers(
       metrics.count(queryCounter, 1, [service]);
       const tags = request.TagFilter && !Connect ? (request.ServiceTags ?? []) : [];
       for (const tag of tags) metrics.count(tagsCounter, 1, [service, { name: 'tag', value: tag }]);
-      const filter = filterOf(request.Filter, checkServiceNodeFilterFields);
+      const filter = filterOf(clock, request.Filter, checkServiceNodeFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const healthy = healthFilterOf(request.HealthFilterType);
       const key =

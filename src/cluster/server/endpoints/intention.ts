@@ -72,7 +72,7 @@ export function intentionHandlers(
         signal,
       ),
     'Intention.List': async (request, signal) => {
-      const filter = filterOf(request.Filter, intentionFilterFields);
+      const filter = filterOf(clock, request.Filter, intentionFilterFields);
       const reply = await queries.run(
         request,
         (watch) => {

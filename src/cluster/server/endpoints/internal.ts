@@ -17,7 +17,7 @@ export function internalHandlers(endpoint: EndpointDependencies): Handlers<'Inte
         { read: 'nodeInfo', name: request.Node },
       ),
     'Internal.NodeDump': async (request, signal) => {
-      const filter = filterOf(request.Filter, nodeInfoFilterFields);
+      const filter = filterOf(clock, request.Filter, nodeInfoFilterFields);
       const pairs = metaPairs(request.NodeMetaFilters);
       const key = filter || pairs ? JSON.stringify(['dump', pairs, request.Filter]) : '';
       const reply = await queries.run(

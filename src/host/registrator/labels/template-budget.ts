@@ -23,7 +23,7 @@ const patternLengthMax = 512;
 /** The cost of compiling one instruction of a regular expression, in steps. */
 const stepsPerInstruction = 20;
 /** The number of steps of a regular expression that take as long as one step of a template. */
-const matchStepsPerStep = 5;
+const matchStepsPerStep = 10;
 
 export class TemplateBudget {
   #steps = templateStepsMax;

@@ -153,7 +153,11 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
   const isReadable = ({ Name }: Member): boolean => authorizer === null || authorizer.may('node:read', Name);
   const headers = await aclFilterHeaders(request, members, isReadable);
   const filter = request.query.get('filter');
-  const passes = localFilter(isFilterOfOtherEndpoint(filter, memberFilterFields) ? '' : filter, memberFilterFields);
+  const passes = localFilter(
+    request.clock,
+    isFilterOfOtherEndpoint(filter, memberFilterFields) ? '' : filter,
+    memberFilterFields,
+  );
   const listed = await runSliced(
     api.clock,
     filterSliced(members, (member) => isReadable(member) && withFilterErrors(() => passes(member))),
@@ -253,7 +257,7 @@ function listServices(
 ): MaybeAsyncResponse {
   const filter = request.query.get('filter');
   if (filter === '' && authorizer === null) return jsonBody(localServices.body(all, request));
-  const passes = localFilter(request.query.get('filter'), nodeServiceFilterFields);
+  const passes = localFilter(request.clock, request.query.get('filter'), nodeServiceFilterFields);
   const isReadable = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
   return filteredList(request, localServices, all, isReadable, passes);
@@ -269,7 +273,7 @@ function listChecks(
   const isReadable = (check: HealthCheck): boolean => authorizer === null || mayReadLocalCheck(authorizer, check);
   let passes: (check: HealthCheck) => boolean;
   try {
-    passes = filter === '' ? () => true : compileFilter(filter, healthCheckFilterFields);
+    passes = filter === '' ? () => true : compileFilter(filter, healthCheckFilterFields, request.clock);
   } catch (error) {
     // As in Consul, an invalid selector in the filter causes an error only when there is a check to evaluate. Other
     // filter errors are reported immediately.

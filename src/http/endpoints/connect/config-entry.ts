@@ -99,7 +99,7 @@ async function matching<T>(
 ): Promise<readonly T[]> {
   const filter = request.query.get('filter');
   if (filter === '' || !isValidFilter(filter, configEntryFilterFields)) return entries;
-  const passes = localFilter(filter, configEntryFilterFields);
+  const passes = localFilter(request.clock, filter, configEntryFilterFields);
   const isMatch = (entry: T): boolean => withFilterErrors(() => passes(recordOf(entry)));
   return await runSliced(request.clock, filterSliced(entries, isMatch));
 }

@@ -263,36 +263,75 @@ describe('compileFilter', () => {
 });
 
 describe('the regular expression budget', () => {
-  /** Each pattern takes more than 2 million steps on `record`. */
+  /** Each pattern is charged more than half of the steps of a record for `record`. */
   const slowFilter = (patterns: number) =>
     compileFilter(
       Array.from({ length: patterns }, (_, n) => `Output matches "(?:a?){400}a{150}${n}$"`).join(' or '),
       healthCheckFilterFields,
     );
-  const record = { Output: 'a'.repeat(150) };
+  const record = { Output: 'a'.repeat(2500) };
+  /** Returns a clock on which every measurement takes these times. */
+  const clockOf = (cpuMs: number, elapsedMs = cpuMs) => {
+    let reads = 0;
+    let elapsedReads = 0;
+    return {
+      wallMs: () => 0,
+      after: () => ({ cancel: () => undefined }),
+      cpuMs: () => reads++ * cpuMs,
+      monotonicMs: () => elapsedReads++ * elapsedMs,
+      reads: () => reads,
+    };
+  };
+  const outputs = (count: number, length: number) =>
+    Array.from({ length: count }, () => ({ Output: 'a'.repeat(length) }));
 
-  test('one record cannot use the whole budget', { tags: 'ci' }, () => {
+  test('the worst case of one record is limited', { tags: 'ci' }, () => {
     expect(slowFilter(1)(record)).toBe(false);
     expect(() => slowFilter(2)(record)).toThrow('too expensive');
   });
 
-  test('a filter that has used its budget on many records fails until renew() is called', { tags: 'ci' }, () => {
-    const filter = compileFilter('Output matches "1.{30}x"', healthCheckFilterFields);
-    const records = Array.from({ length: 10_000 }, (_, n) => ({ Output: (BigInt(n + 2) ** 20n).toString(2) }));
-    expect(() => records.some(filter)).toThrow('too expensive');
+  test('a filter that has used its time fails until renew() is called', () => {
+    const filter = compileFilter('Output matches "1.{30}x"', healthCheckFilterFields, clockOf(1));
+    expect(() => outputs(200, 1000).some(filter)).toThrow('too expensive');
     expect(() => filter({ Output: 'x' })).toThrow('too expensive');
     filter.renew();
     expect(filter({ Output: 'x' })).toBe(false);
   });
 
   test.each([
-    [4, 'passes over any amount of text', (run: () => unknown) => expect(run()).toBe(false)],
-    [5, 'is charged for passing over the text', (run: () => unknown) => expect(run).toThrow('too expensive')],
-  ])('a filter with %i simple patterns %s', (patterns, _, check) => {
-    const terms = Array.from({ length: patterns }, (_, n) => `Output matches "error${n}"`);
-    const filter = compileFilter(terms.join(' or '), healthCheckFilterFields);
-    const large = { Output: 'a'.repeat(4096) };
-    check(() => Array.from({ length: 10_000 }, () => large).some(filter));
+    ['the allowance grows with the text', clockOf(0.1)],
+    ['the time of other processes is not charged', clockOf(0.1, 10)],
+    ['the time of other threads is not charged', clockOf(10, 0.1)],
+  ])('%s', (_, clock) => {
+    const filter = compileFilter('Output matches "^x"', healthCheckFilterFields, clock);
+    expect(outputs(5000, 1000).some(filter)).toBe(false);
+    expect(clock.reads()).toBeGreaterThan(5000);
+  });
+
+  test('many patterns get no more time for a text than four', () => {
+    const terms = Array.from({ length: 20 }, (_, n) => `Output matches "^x${n}"`);
+    const filter = compileFilter(terms.join(' or '), healthCheckFilterFields, clockOf(1));
+    expect(() => outputs(200, 1000).some(filter)).toThrow('too expensive');
+  });
+
+  test('the time of other comparisons is not charged', () => {
+    let nowMs = 0;
+    const clock = { ...clockOf(0), cpuMs: () => nowMs, monotonicMs: () => nowMs };
+    const filter = compileFilter('Output matches "x" or Notes == "b"', healthCheckFilterFields, clock);
+    const slow = {
+      Output: 'a'.repeat(1000),
+      get Notes() {
+        nowMs += 10;
+        return '';
+      },
+    };
+    expect(Array.from({ length: 100 }, () => slow).some(filter)).toBe(false);
+  });
+
+  test('a small evaluation does not read the CPU time', () => {
+    const clock = clockOf(1);
+    expect(outputs(50, 10).some(compileFilter('Output matches "^x"', healthCheckFilterFields, clock))).toBe(false);
+    expect(clock.reads()).toBe(0);
   });
 
   test.each(['timeout|refused|reset by peer', '(?i)error', '^web-[0-9]+$', '.*foo.*'])(
@@ -301,8 +340,8 @@ describe('the regular expression budget', () => {
     (pattern) => {
       const filter = compileFilter(`Output matches "${pattern}"`, healthCheckFilterFields);
       const healthy = { Output: 'HTTP GET /health: 200 OK, ready '.repeat(128) };
-      const outputs = ['web-1', 'Error: foo refused'].map((Output) => ({ Output }));
-      expect([...Array.from({ length: 10_000 }, () => healthy), ...outputs].filter(filter)).toHaveLength(1);
+      const others = ['web-1', 'Error: foo refused'].map((Output) => ({ Output }));
+      expect([...Array.from({ length: 10_000 }, () => healthy), ...others].filter(filter)).toHaveLength(1);
     },
   );
 
@@ -310,7 +349,7 @@ describe('the regular expression budget', () => {
     expect(() => slowFilter(200)).toThrow('expression too large');
   });
 
-  test('ordinary patterns on 50,000 records stay within the step budget', { tags: 'ci' }, () => {
+  test('ordinary patterns on 50,000 records are evaluated', { tags: 'ci' }, () => {
     const filter = compileFilter(
       'Node matches "^node-[0-9]+$" and Output matches "HTTP.*200"',
       healthCheckFilterFields,

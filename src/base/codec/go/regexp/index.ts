@@ -1,3 +1,10 @@
-export { compileCostMax, compileGoRegexp, compileGoSubmatch, GoRegexpError } from './compile.ts';
-export { type GoRegexpBudget, GoRegexpBudgetError } from './metered-regexp.ts';
+export {
+  compileCostMax,
+  compileGoRegexp,
+  compileGoRegexpForManyTexts,
+  compileGoSubmatch,
+  type GoRegexpBudget,
+  GoRegexpBudgetError,
+  GoRegexpError,
+} from './compile.ts';
 export { isPortablePattern } from './survey.ts';

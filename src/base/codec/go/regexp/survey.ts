@@ -1,4 +1,4 @@
-/** Measures a pattern without compiling it. `re2js` cannot be interrupted while it compiles. */
+/** Measures a pattern without compiling it. `re2js` cannot be interrupted while it compiles or matches. */
 import { codeOf, type Member, type Token, tokensOf, unicodeNameOf, unicodePropertyOf } from './tokens.ts';
 
 /** The maximum length of a pattern, in characters. */
@@ -9,55 +9,71 @@ export interface Survey {
   readonly instructions: number;
   /** The time for building the character classes, in instructions that compile in the same time. */
   readonly classCost: number;
+  /** The number of ranges in all character classes, times their repetitions. */
+  readonly ranges: number;
+  /** Whether a match can begin only at the start of the text. It is false in case of doubt. */
+  readonly isAnchored: boolean;
+  /** The length of the start of a text that determines the result, in UTF-16 units. It may be infinite. */
+  readonly lengthMax: number;
   /** Whether the tokens are in a valid order, with repetitions and groups within {@link portableLimits}. */
   readonly isWellFormed: boolean;
 }
 
 /** These limits are part of the format of the Raft log. See {@link isPortablePattern}. */
 const portableLimits = { instructions: 5_000, depth: 200, repetitions: 1000 };
-/** The cost of one Unicode class, which has up to 750 ranges, in instructions. */
+/** The cost of one Unicode class, in instructions, and the number of ranges in the largest ones. */
 const unicodeClassCost = 200;
+const unicodeClassRanges = 750;
 /** The number of characters of a range whose other cases are found in the time of one instruction. */
 const foldedPerInstruction = 20;
 /** The last code point that has another case. */
 const foldedCodeMax = 0x1_e9_43;
+/** A `^` at the start of a pattern that is neither repeated nor in multi-line mode. */
+const leadingAnchor = /^(?:\(\?[is]+\))?\^(?!(?:\(\?[-imsU]*\)|\\Q\\E)*[*+?{])/;
 const posixClass = /^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]$/;
 
 interface Size {
   instructions: number;
+  ranges: number;
   /** The largest product of the counts of nested repetitions. */
   repetitions: number;
 }
 
 export function surveyOf(pattern: string): Survey {
   const outerGroups: Size[] = [];
-  let group: Size = { instructions: 3, repetitions: 1 };
+  let group: Size = { instructions: 3, ranges: 0, repetitions: 1 };
   /** The item to which a repetition would apply. It is added to `group` when the next item begins. */
-  let item: Size = { instructions: 0, repetitions: 1 };
+  let item: Size = { instructions: 0, ranges: 0, repetitions: 1 };
   const begin = (instructions: number): void => {
     group.instructions += item.instructions;
+    group.ranges += item.ranges;
     group.repetitions = Math.max(group.repetitions, item.repetitions);
-    item = { instructions, repetitions: 1 };
+    item = { instructions, ranges: 0, repetitions: 1 };
   };
   let classCost = 0;
   let mayFold = false;
   let isRepeatable = false;
   let isWellFormed = true;
+  let isAnchored = leadingAnchor.test(pattern);
+  let hasLoop = false;
   for (const token of tokensOf(pattern)) {
     const { kind, text } = token;
     const quoted = kind === 'quote' ? Array.from(text.slice(2).replace(/\\E$/, '')).length : undefined;
     if (kind === 'flags' || kind === 'open') mayFold ||= /^\(\?[msU]*i/.test(text);
+    if (kind === 'or' && outerGroups.length === 0) isAnchored = false;
     if (kind === 'repeat') {
       const [min, max] = boundsOf(text);
       const optional = max === Infinity ? 1 : Math.max(0, max - min);
       item.instructions = Math.min(min * item.instructions + optional * (item.instructions + 1), 2 ** 32);
+      item.ranges = Math.min((min + optional) * item.ranges, 2 ** 32);
+      hasLoop ||= max === Infinity;
       item.repetitions *= Math.max(1, max === Infinity ? min : max);
       isWellFormed &&= isRepeatable && min <= max && item.repetitions <= portableLimits.repetitions;
     } else if (kind === 'open') {
       begin(0);
       isWellFormed &&= outerGroups.length + 1 < portableLimits.depth;
       outerGroups.push(group);
-      group = { instructions: text.endsWith(':') ? 0 : 2, repetitions: 1 };
+      group = { instructions: text.endsWith(':') ? 0 : 2, ranges: 0, repetitions: 1 };
     } else if (kind === 'close') {
       begin(0);
       isWellFormed &&= outerGroups.length > 0;
@@ -65,12 +81,19 @@ export function surveyOf(pattern: string): Survey {
     } else if (kind !== 'flags' && quoted !== 0) {
       begin(1);
       group.instructions += (quoted ?? 1) - 1;
-      for (const member of membersOf(token)) classCost += costOf(member, mayFold);
+      for (const member of membersOf(token)) {
+        classCost += costOf(member, mayFold);
+        item.ranges += unicodeNameOf(member.text) === undefined ? 1 : unicodeClassRanges;
+      }
     }
     isRepeatable = !['repeat', 'open', 'or', 'flags'].includes(kind) && quoted !== 0;
   }
   begin(0);
-  return { instructions: group.instructions, classCost, isWellFormed: isWellFormed && outerGroups.length === 0 };
+  const { instructions, ranges } = group;
+  // Without a loop, each instruction reads at most one character, which has up to two units.
+  const lengthMax = isAnchored && !hasLoop ? 2 * instructions : Infinity;
+  isWellFormed &&= outerGroups.length === 0;
+  return { instructions, classCost, ranges, isAnchored, lengthMax, isWellFormed };
 }
 
 /**

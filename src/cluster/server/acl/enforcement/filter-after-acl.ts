@@ -41,7 +41,7 @@ export function filterAfterAcl(handlers: Handlers, resolver: AclResolver): Handl
       // blocking query.
       await resolver.prefetch(Token);
       resolver.resolve(Token);
-      const filter = filterOf(Filter, fields)!;
+      const filter = filterOf(resolver.clock, Filter, fields)!;
       const response = await handler({ ...request, Filter: '' }, signal);
       filter.renew();
       const matching: Matching = (rows) => select(resolver.clock, rows, Filter, filter);

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { compileGoRegexpForManyTexts } from '../../../../../src/base/codec/go/regexp/index.ts';
 import {
   compileGoRegexp,
   GoRegexpBudgetError,
@@ -7,7 +8,8 @@ import {
   isPortablePattern,
 } from '../../../../../src/base/codec/index.ts';
 
-const withDfa = (steps = Infinity, bytes = 1_000_000) => ({ steps, dfaMemory: { bytes } });
+const withDfa = (pattern: string, bytes = 1_000_000) =>
+  compileGoRegexpForManyTexts(pattern, { steps: Infinity }, () => bytes);
 
 describe('compileGoRegexp', () => {
   test.each([
@@ -51,7 +53,7 @@ describe('compileGoRegexp', () => {
     [String.raw`^a\_[\_]$`, 'a__', true],
   ])('the pattern %j applied to %j returns %j', (pattern, text, expected) => {
     expect(compileGoRegexp(pattern)(text)).toBe(expected);
-    expect(compileGoRegexp(pattern, withDfa())(text)).toBe(expected);
+    expect(withDfa(pattern)(text)).toBe(expected);
     expect(isPortablePattern(pattern)).toBe(true);
   });
 
@@ -134,7 +136,7 @@ describe('compileGoRegexp', () => {
       fc.property(pattern, fc.string({ unit: fc.constantFrom('a', 'b', '-', ' '), maxLength: 8 }), (pattern, text) => {
         expect(compileGoRegexp(pattern)(text)).toBe(new RegExp(pattern).test(text));
         // This DFA runs out of memory during some matches.
-        expect(compileGoRegexp(pattern, withDfa(Infinity, 3000))(text)).toBe(new RegExp(pattern).test(text));
+        expect(withDfa(pattern, 3000)(text)).toBe(new RegExp(pattern).test(text));
       }),
       { numRuns: 500 },
     );
@@ -171,37 +173,49 @@ test.each([
   expect(() => compileGoRegexp(pattern)).toThrow('expression too large');
 });
 
-// These cases fail if a new version of re2js no longer uses the members that the budget depends on.
+test('a pattern whose DFA would take long to create is refused only where it gets one', () => {
+  const pattern = String.raw`\pL{1000}`.repeat(5);
+  expect(() => withDfa(pattern)).toThrow('expression too large');
+  expect(compileGoRegexp(pattern)('a')).toBe(false);
+});
+
+test.each([
+  ['^a|b', 'xb', true],
+  ['^*b', 'xb', true],
+  ['^{0}b', 'xb', true],
+  ['^(?i)?b', 'xb', true],
+  [String.raw`^\Q\E?b`, 'xb', true],
+  ['(?m)^b', 'x\nb', true],
+  ['^(?:a|b)', 'xb', false],
+  ['^.{20}$', '😀'.repeat(20), true],
+  ['^.{20}$', '😀'.repeat(100), false],
+  ['^a{2,}b', `${'a'.repeat(100)}b`, true],
+])('the pattern %j, which may be anchored, reads as much of %j as it needs', (pattern, text, expected) => {
+  expect([compileGoRegexp(pattern)(text), withDfa(pattern)(text)]).toEqual([expected, expected]);
+});
+
 describe('the budget', () => {
-  /** Returns a text of a and b that has no short period. */
-  const irregular = (length: number): string =>
-    Array.from({ length }, (_, at) => (Math.sin(at * at) > 0 ? 'a' : 'b')).join('');
-
   test.each([
-    ['the backtracker', '(a?){50}c', 'a'.repeat(1000), { steps: 50_000 }],
-    ['the NFA', '(a?){500}c', 'a'.repeat(1000), { steps: 50_000 }],
-    ['a pattern that could be matched in one pass', `^(?:${'()'.repeat(100)}a)*$`, 'a'.repeat(1000), { steps: 50_000 }],
-    ['searching for a long literal', 'aba{1000}', 'a'.repeat(10_000), { steps: 10_000 }],
-    ['building a DFA', 'a.{20}c', irregular(1000), withDfa(50_000)],
-    ['passing over a text', '[cd]', 'a'.repeat(100_000), withDfa(50_000)],
-    ['passing over a text with an anchored pattern', '^.*c', 'a'.repeat(100_000), withDfa(50_000)],
-  ])('%s is charged', (_, pattern, text, budget) => {
-    expect(() => compileGoRegexp(pattern, budget)(text)).toThrow(GoRegexpBudgetError);
+    ['a large pattern', '(a?){50}c', 1000],
+    ['a long text', '[cd]', 100_000],
+    ['a long text and an anchored pattern with a loop', '^.*c', 100_000],
+    ['large classes', String.raw`\pL{15}`, 1000],
+  ])('a match with %s is refused', (_, pattern, length) => {
+    expect(() => compileGoRegexp(pattern, { steps: 50_000 })('a'.repeat(length))).toThrow(GoRegexpBudgetError);
   });
 
-  test('a DFA makes the cost of a text independent of the size of the pattern', () => {
-    expect(compileGoRegexp('(a?){50}c', withDfa(200_000))('a'.repeat(100_000))).toBe(false);
+  test('matches share the budget', () => {
+    const matches = compileGoRegexp('[cd]', { steps: 10_000 });
+    expect(matches('a'.repeat(1000))).toBe(false);
+    expect(() => matches('a'.repeat(1000))).toThrow(GoRegexpBudgetError);
   });
 
-  test.each([{ steps: 5000 }, withDfa(5000)])('an anchored pattern does not pay for the rest of the text', (budget) => {
-    expect(compileGoRegexp('^(web|db)-1', budget)('a'.repeat(100_000))).toBe(false);
+  test('an anchored pattern without a loop does not pay for the rest of the text', () => {
+    expect(compileGoRegexp('^(web|db)-1', { steps: 5000 })('a'.repeat(100_000))).toBe(false);
   });
+});
 
-  test('a DFA stops growing when its memory is used up, and the result stays right', () => {
-    const budget = withDfa(Infinity, 20_000);
-    const matches = compileGoRegexp('a.{20}c', budget);
-    expect([irregular(2000), `${irregular(2000)}${'a'.repeat(21)}c`].map(matches)).toEqual([false, true]);
-    expect(budget.dfaMemory.bytes).toBeLessThanOrEqual(0);
-    expect(budget.dfaMemory.bytes).toBeGreaterThan(-1000);
-  });
+test('the result stays right when the memory of the DFA is used up', () => {
+  const irregular = Array.from({ length: 2000 }, (_, at) => (Math.sin(at * at) > 0 ? 'a' : 'b')).join('');
+  expect([irregular, `${irregular}${'a'.repeat(21)}c`].map(withDfa('a.{20}c', 20_000))).toEqual([false, true]);
 });
