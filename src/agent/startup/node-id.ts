@@ -33,7 +33,7 @@ export async function resolveNodeId(
     if (problem !== undefined) throw new Error(`failed to setup node ID: specified NodeID is invalid: ${problem}`);
     return id;
   }
-  const stored = (await files?.read(fileName, { lenient: true }))?.trim().toLowerCase();
+  const stored = (await files?.read(fileName))?.trim().toLowerCase();
   if (stored !== undefined && stored !== '') {
     const problem = problemOf(stored);
     if (problem !== undefined) {

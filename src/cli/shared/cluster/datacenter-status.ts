@@ -4,16 +4,10 @@
  */
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
 import type { DatacenterView } from '../../../http/index.ts';
-import { datacenterRows } from '../../../views/index.ts';
 import { CliError } from '../../command.ts';
+import type { DatacenterState } from './datacenter-description.ts';
 
-export interface DatacenterState {
-  readonly view: DatacenterView;
-  /** The number of healthy servers out of all servers, such as `2 of 3`, or "" if ACLs hide the servers. */
-  readonly servers: string;
-  /** The replication status and any error, such as `up to date with main`. */
-  readonly replicationStatus: string;
-}
+export type { DatacenterState };
 
 export async function datacenterStates(client: AgentClient): Promise<readonly DatacenterState[]> {
   const views = await client
@@ -24,9 +18,7 @@ export async function datacenterStates(client: AgentClient): Promise<readonly Da
         'datacenter status requires a Portolan agent, but this is a Consul agent; select a Portolan agent with -http-addr',
       );
     });
-  return datacenterRows(views, Date.now()).map(({ servers, copy, why }, at) => ({
-    view: views[at]!,
-    servers,
-    replicationStatus: [copy, why].filter(Boolean).join(': '),
-  }));
+  // Most runs of the commands need no status, and their code must stay small.
+  const { describeDatacenters } = await import('./datacenter-description.ts');
+  return describeDatacenters(views);
 }
