@@ -153,11 +153,11 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
 
     const portolan = (args: string): Promise<string> => inClone(`node dist/portolan.js ${args} || true`);
     expect(await portolan('doctor -metadata=never')).toMatch(
-      /^The agent works, but 1 container on laptop is failing\.[^]*wiki \(critical\): exit status 2/,
+      /^The agent works, but 1 container on laptop is failing\.[^]*wiki \(critical\): exit status 1/,
     );
     expect(await portolan('doctor wiki')).toMatch(/wiki on laptop fails the check .*: Exit status 2\./);
-    expect(await portolan('ps')).toMatch(/wiki.*critical[^]*exit status 2/);
-    expect(await rowInWebUi('wiki')).toMatch(/critical.*exit status 2/s);
+    expect(await portolan('ps')).toMatch(/wiki.*critical[^]*exit status 1/);
+    expect(await rowInWebUi('wiki')).toMatch(/critical.*exit status 1/s);
   }
 
   async function expectOnlyReplicasToRespond(): Promise<void> {

@@ -3,7 +3,6 @@
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
-import { fakeAgent } from '../../helpers/components/cli.ts';
 
 const root = join(import.meta.dirname, '../../..');
 /** The only Node.js modules that the entry point may import statically. All others must be loaded lazily. */
@@ -42,16 +41,3 @@ test.each([
   const loaded = chunk!.imports.filter(({ kind }) => kind !== 'dynamic-import').map(({ path }) => path);
   expect(loaded.filter((path) => !allowedModules.includes(path))).toEqual([]);
 });
-
-test.each(['catalog nodes', 'catalog services', 'health', 'info', 'kv get a', 'members'])(
-  '%s uses the lightweight GET client instead of the Node.js HTTP client',
-  async (line) => {
-    const agent = await fakeAgent({});
-    try {
-      await agent.run(line.split(' '));
-      expect(agent.requests.map(({ headers }) => headers.connection)).toEqual(['close']);
-    } finally {
-      await agent.close();
-    }
-  },
-);

@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
-import {
+import fs, {
   closeSync,
   constants,
   mkdtempSync,
@@ -10,15 +10,24 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { readRepeatably } from '../../../../src/platform/runtime/repeatable-read.ts';
 
-vi.mock('node:fs', async (importOriginal) => {
-  const original = await importOriginal<{ readSync: typeof readSync }>();
-  return { ...original, readSync: vi.fn(original.readSync) };
-});
+/** Replaces `readSync` for the current test, also where it is imported by name. */
+function spyOnRead() {
+  if (!vi.isMockFunction(fs.readSync)) {
+    const spy = vi.spyOn(fs, 'readSync');
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      spy.mockRestore();
+      syncBuiltinESMExports();
+    });
+  }
+  return vi.mocked(fs.readSync);
+}
 
 function newPath(): string {
   const folder = mkdtempSync(join(tmpdir(), 'portolan-pipe-'));
@@ -57,7 +66,7 @@ const openWriter = (path: string): number => openSync(path, constants.O_WRONLY |
 /** Reads the pipe, while a writer opens it and sends `text` directly after the reader has found no writer. */
 function readWithLateWriter(path: string, text: string): { content: string; writer: number } {
   let writer = -1;
-  vi.mocked(readSync).mockImplementationOnce(() => {
+  spyOnRead().mockImplementationOnce(() => {
     writer = openWriter(path);
     writeSync(writer, text);
     return 0;
@@ -78,14 +87,14 @@ test('a writer that opens the pipe directly after an empty read can send all of 
 test('a writer that is too slow for one read gives the next read all of its content, and not only the end', () => {
   const path = usedPipe();
   let writer = -1;
-  vi.mocked(readSync).mockImplementationOnce((descriptor, buffer) => {
+  spyOnRead().mockImplementationOnce((descriptor, buffer) => {
     writer = openWriter(path);
     writeSync(writer, 'sec');
     return readSync(descriptor, buffer);
   });
   vi.spyOn(Atomics, 'wait').mockReturnValue('timed-out');
   expect(() => read(path)).toThrow('the writer has not closed the pipe');
-  vi.mocked(readSync).mockImplementationOnce((descriptor, buffer) => {
+  spyOnRead().mockImplementationOnce((descriptor, buffer) => {
     writeSync(writer, 'ond');
     closeSync(writer);
     return readSync(descriptor, buffer);
@@ -96,7 +105,7 @@ test('a writer that is too slow for one read gives the next read all of its cont
 test('no read returns the end of content that is too large', () => {
   const path = usedPipe();
   const { writer } = readWithLateWriter(path, 'start');
-  for (let i = 0; i < 257; i++) vi.mocked(readSync).mockImplementationOnce((_, buffer) => buffer.byteLength);
+  for (let i = 0; i < 257; i++) spyOnRead().mockImplementationOnce((_, buffer) => buffer.byteLength);
   expect(() => read(path)).toThrow('16777216 bytes');
   writeSync(writer, 'end');
   closeSync(writer);
