@@ -65,7 +65,13 @@ function setUp() {
   const events = vi.fn<DockerEngine['events']>(() => new Promise(() => undefined));
   const engine = { exec: vi.fn(async () => state.exec), inspectContainer: vi.fn(async () => state.container), events };
   const emit = (Action: string, Attributes = {}, ID = 'c1'): void =>
-    events.mock.lastCall![1].onEvent({ Type: 'container', Action, Actor: { ID, Attributes }, time: 5, timeNano: '5000000001' });
+    events.mock.lastCall![1].onEvent({
+      Type: 'container',
+      Action,
+      Actor: { ID, Attributes },
+      time: 5,
+      timeNano: '5000000001',
+    });
   const processes = { openShell: async () => shells[shells.push(new FakeShell(replyTo)) - 1]! };
   const deps = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
   const unused = { connection: { send: vi.fn() }, inspectContainer: vi.fn() };
