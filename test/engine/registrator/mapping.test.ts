@@ -732,7 +732,8 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
   const explained = new Map<string, Explained>();
 
   beforeAll(async () => {
-    fixture = await RegistratorFixture.start({ http: 21_560, dns: 21_660 });
+    // Most of these containers listen on nothing. `dead-services/` tests the wait for a port.
+    fixture = await RegistratorFixture.start({ http: 21_560, dns: 21_660 }, 'wait_for_port = false');
     const { engine } = fixture;
     for (const network of ['n1', 'n2']) await engine.docker('network', 'create', network);
     await engine.docker('network', 'create', '--internal', 'hidden');
