@@ -31,7 +31,7 @@ jobs:
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     # The tests take their peers from Debian, start Docker daemons and create network namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v7

@@ -3,7 +3,7 @@
 // `strict` is omitted, because these options also apply to third-party packages, which may need sloppy mode.
 export const tsconfigRaw = {
   compilerOptions: {
-    target: 'es2023',
+    target: 'es2025',
     verbatimModuleSyntax: true,
     jsx: 'react-jsx',
     jsxImportSource: 'preact',

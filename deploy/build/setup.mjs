@@ -33,9 +33,8 @@ function newestMtimeMs(dir) {
   return newest;
 }
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19)) {
-  console.error(`==> Portolan requires Node.js 20.19 or later (24 is recommended), but found ${process.version}.`);
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  console.error(`==> Portolan requires Node.js 26 or later, but found ${process.version}.`);
   process.exit(1);
 }
 

@@ -294,7 +294,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     const command = ['sh', '-c', `${put('agent/service/register')} && ${put('kv/app')}`];
     await up({
       consul: { ...services.consul, command: `sh -c "sleep 3; consul ${services.consul.command}"` },
-      app: { ...services.app, image: 'node:24-bookworm-slim', command },
+      app: { ...services.app, image: 'node:26-bookworm-slim', command },
     });
     expect(await build.engine.docker('wait', 'test-app-1')).toBe('0');
     expect(await inside('consul', 'consul catalog services')).toContain('app');

@@ -84,7 +84,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await machine.boot();
     browser = await openBrowserBeside(Number(readFileSync(join(directory, 'pid'), 'utf8')));
     const images = join(repository, '.cache/base-images');
-    await machine.docker('import', `${images}/node-24-bookworm-slim.tar`, 'node:24-bookworm-slim');
+    await machine.docker('import', `${images}/node-26-bookworm-slim.tar`, 'node:26-bookworm-slim');
     await machine.docker('import', `${images}/busybox-1.36.tar`, 'busybox:1.36');
     await machine.docker('tag', 'busybox:1.36', 'busybox');
     await importPrograms(machine, 'nginx', {

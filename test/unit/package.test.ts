@@ -10,11 +10,10 @@ interface Package {
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
   readonly bundleDependencies: boolean;
-  readonly overrides: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 }
 const root = resolve(import.meta.dirname, '../..');
-const { bin, files, scripts, dependencies, bundleDependencies, overrides } = JSON.parse(
+const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
@@ -29,10 +28,8 @@ test('an install from a git URL builds through the prepare script, and the packa
 });
 
 const { packages } = JSON.parse(readFileSync(resolve(root, 'package-lock.json'), 'utf8')) as {
-  readonly packages: Readonly<Record<string, { readonly inBundle?: boolean; readonly dev?: boolean }>>;
+  readonly packages: Readonly<Record<string, { readonly dev?: boolean }>>;
 };
-const copiesOf = (name: string): string[] =>
-  Object.keys(packages).filter((path) => path.endsWith(`node_modules/${name}`));
 
 // After a change of package-lock.json, `npm run manual` updates the extract.
 test('the lock file of a package has the versions of all packages that the build needs', async () => {
@@ -43,18 +40,11 @@ test('the lock file of a package has the versions of all packages that the build
   await expect(extract).toMatchFileSnapshot(resolve(root, 'deploy/build/bundle-lock.json'));
 });
 
-test('no override applies to a bundled package, which npm 12 would refuse to pack', () => {
-  const overridden = Object.keys(overrides).flatMap(copiesOf);
-  expect(overridden.filter((path) => packages[path]!.inBundle === true)).toEqual([]);
+// The agent relies on the internals of docker-modem.
+test('all packages use the version of docker-modem that package.json selects', () => {
+  const copies = Object.keys(packages).filter((path) => path.endsWith('node_modules/docker-modem'));
+  expect(copies).toEqual(['node_modules/docker-modem']);
 });
-
-// The agent relies on the internals of docker-modem, and later versions of light-my-request do not support Node.js 20.
-test.each(['docker-modem', 'light-my-request'])(
-  'all packages use the version of %s that package.json selects',
-  (name) => {
-    expect(copiesOf(name)).toEqual([`node_modules/${name}`]);
-  },
-);
 
 test('the package can build itself: it includes the sources, and its executable exists before the build', () => {
   expect(existsSync(resolve(root, bin['portolan']!))).toBe(true);

@@ -8,7 +8,7 @@ import type { StartTimes } from './start-process.ts';
 const network = 'image-start';
 const subnetPrefix = '10.87.0';
 /** This base image has curl. */
-const applicationImage = 'node:24-bookworm-slim';
+const applicationImage = 'node:26-bookworm-slim';
 /** The agents take turns with these host numbers, so that no start meets the ARP entry of a recent container. */
 const agentHosts = { first: 2, count: 126 };
 

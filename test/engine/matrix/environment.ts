@@ -103,7 +103,7 @@ export class MatrixEnvironment {
     for (const { name, listens, compose, sidecars: beside = {} } of rows) {
       const udp = listens.some((port) => String(port).endsWith('/udp'));
       services[name] = {
-        image: udp ? 'node:24-bookworm-slim' : 'acme/plain',
+        image: udp ? 'node:26-bookworm-slim' : 'acme/plain',
         command: [...(udp ? ['node', '-e', serveBoth] : ['serve']), name, ...listens.map(String)],
         ...compose,
         labels: { SERVICE_NAME: name, ...(compose['labels'] as object | undefined) },

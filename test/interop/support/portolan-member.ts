@@ -65,7 +65,7 @@ export class PortolanMemberProcess {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       packages: 'external',
       logLevel: 'warning',
     });

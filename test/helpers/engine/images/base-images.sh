@@ -9,7 +9,7 @@ cache=$1
 mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
-node_tar=$cache/node-24-bookworm-slim.tar
+node_tar=$cache/node-26-bookworm-slim.tar
 busybox_tar=$cache/busybox-1.36.tar
 # The stamp makes the script build the images again after it has changed.
 stamp=$cache/built-$(cksum <"$0" | cut -d ' ' -f 1)
@@ -41,14 +41,14 @@ root=$work/node
 archive=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
 [ -n "$archive" ] || { echo 'apt knows no Debian archive; run apt-get update' >&2; exit 1; }
 mmdebstrap --quiet --variant=essential --skip=output/dev \
-  --include=libstdc++6,tini,nftables,iptables,iproute2,curl,jq,netcat-openbsd,ca-certificates \
+  --include=libstdc++6,libatomic1,tini,nftables,iptables,iproute2,curl,jq,netcat-openbsd,ca-certificates \
   --aptopt='APT::Sandbox::User "root"' --dpkgopt=force-unsafe-io bookworm "$root" "deb $archive bookworm main"
 # Every engine suite loads this image, so files that no test reads are removed.
 rm -rf "$root"/usr/share/doc "$root"/usr/share/info "$root"/usr/share/locale "$root"/usr/share/man \
   "$root"/usr/share/bash-completion "$root"/usr/share/lintian "$root"/usr/share/perl* "$root"/usr/lib/*/gconv \
   "$root"/usr/lib/*/perl* "$root"/usr/lib/*/libperl* "$root"/usr/bin/perl* "$root"/var/lib/dpkg/info \
   "$root"/var/cache/* "${root:?}"/dev/*
-(cd "$work" && npm pack --silent "node-linux-$arch@24" >/dev/null && tar -xzf node-linux-*.tgz package/bin/node)
+(cd "$work" && npm pack --silent "node-linux-$arch@26" >/dev/null && tar -xzf node-linux-*.tgz package/bin/node)
 install -m 0755 "$work/package/bin/node" "$root/usr/local/bin/node"
 # The default image links only wget to BusyBox. The tests inspect containers with the others, and the agent must not need them.
 cp "$(command -v busybox)" "$root/usr/local/bin/busybox"

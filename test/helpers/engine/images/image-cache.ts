@@ -13,7 +13,7 @@ const repository = resolve(import.meta.dirname, '../../../..');
 /** The files and directories that determine the contents of the images. */
 const inputs = [
   ...['Dockerfile', '.dockerignore', 'LICENSE', 'package.json', 'deploy/build', 'docker', 'docs', 'src', 'dist'],
-  ...['.cache/base-images/node-24-bookworm-slim.tar', '.cache/base-images/busybox-1.36.tar'],
+  ...['.cache/base-images/node-26-bookworm-slim.tar', '.cache/base-images/busybox-1.36.tar'],
   'CHANGELOG.md',
   'test/helpers/engine/images/busybox-images.ts',
 ];
