@@ -5,7 +5,6 @@ import {
   ChangeIndex,
   type ContainerVerdict,
   type DeployedContainer,
-  groupBy,
   type Indexed,
   isBroken,
   isDeliberate,
@@ -147,7 +146,7 @@ export class DeployedContainers implements Indexed {
   #setGauges(before: readonly DeployedContainer[]): void {
     const { metrics } = this.#options;
     const keyOf = ({ project, service }: DeployedContainer): string => JSON.stringify([project, service]);
-    const current = groupBy(this.#current, keyOf);
+    const current = Map.groupBy(this.#current, keyOf);
     for (const [key, { project, service }] of new Map([...before, ...this.#current].map((it) => [keyOf(it), it]))) {
       const own = current.get(key) ?? [];
       const labels = [

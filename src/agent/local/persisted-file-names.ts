@@ -5,7 +5,6 @@
  */
 import { createHash } from 'node:crypto';
 import type { FileStore, Logger } from '../../base/interfaces/index.ts';
-import { groupBy } from '../../base/lib/index.ts';
 
 const directories = ['services', 'checks', 'checks/state'] as const;
 export type PersistedDirectory = (typeof directories)[number];
@@ -62,7 +61,7 @@ export class PersistedFileNames {
     const selected: LoadedFile<T>[] = [];
     const toRename: LoadedFile<T>[] = [];
     const superseded: string[] = [];
-    for (const [id, files] of groupBy(loaded, (file) => file.id)) {
+    for (const [id, files] of Map.groupBy(loaded, (file) => file.id)) {
       const path = pathOf(directory, id);
       const own = files.find((file) => file.path === path);
       const others = files.filter((file) => file !== own);

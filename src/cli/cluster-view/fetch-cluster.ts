@@ -1,7 +1,7 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
 import type { AgentClient, ClientQuery } from '../../api-client/index.ts';
 import { parseGoJson } from '../../base/codec/index.ts';
-import { baseNameOf, groupBy, mayBelongTo, messageOf, readServiceMeta } from '../../base/lib/index.ts';
+import { baseNameOf, mayBelongTo, messageOf, readServiceMeta } from '../../base/lib/index.ts';
 import {
   type CheckServiceNode,
   type HostReportsView,
@@ -134,7 +134,7 @@ const isFiltered = (response: Awaited<ReturnType<AgentClient['ok']>> | undefined
 
 /** Returns the nodes that have one of the instances or one of the reports. */
 function nodesOf(instances: readonly Instance[], reports: readonly ReceivedHostReport[]): ClusterNode[] {
-  const byNode = groupBy(instances, ({ Node }) => Node.Node);
+  const byNode = Map.groupBy(instances, ({ Node }) => Node.Node);
   return [...new Set([...byNode.keys(), ...reports.map(({ node }) => node)])].sort().map((Node) => {
     const own = byNode.get(Node) ?? [];
     const checks = new Map(own.flatMap(({ Checks }) => Checks.map((check) => [check.CheckID, check] as const)));

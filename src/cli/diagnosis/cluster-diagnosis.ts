@@ -1,7 +1,7 @@
 /** Examines all hosts of the datacenter, for `doctor -cluster`. */
 import type { AgentClient } from '../../api-client/index.ts';
 import { problemKindOf } from '../../base/interfaces/index.ts';
-import { groupBy, messageOf } from '../../base/lib/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import { memberStatus, type ReceivedHostReport } from '../../base/model/index.ts';
 import {
   count,
@@ -105,13 +105,15 @@ function problemFindings(
       report.status === 'alive' ? report : { ...report, problems: report.problems.filter(isUnreachable) },
     );
   const all = [local, ...others].flatMap(({ node, problems }) => problems.map((problem) => ({ node, problem })));
-  return [...groupBy(all, ({ problem }) => JSON.stringify([problem.code, problem.subject])).values()].map((group) => {
-    const { node, problem } = group[0]!;
-    const where = formatList(group.map((each) => (each.node === unknownNode ? "the agent's host" : each.node)));
-    const finding = problemFinding(problem, node);
-    const severity = problemKindOf(problem.code)?.isAdvisory ? 'warning' : 'critical';
-    return { ...finding, severity, cause: `On ${where}: ${finding.cause}` };
-  });
+  return [...Map.groupBy(all, ({ problem }) => JSON.stringify([problem.code, problem.subject])).values()].map(
+    (group) => {
+      const { node, problem } = group[0]!;
+      const where = formatList(group.map((each) => (each.node === unknownNode ? "the agent's host" : each.node)));
+      const finding = problemFinding(problem, node);
+      const severity = problemKindOf(problem.code)?.isAdvisory ? 'warning' : 'critical';
+      return { ...finding, severity, cause: `On ${where}: ${finding.cause}` };
+    },
+  );
 }
 
 function readErrorFinding(message: string, local: AgentFindings): Finding {

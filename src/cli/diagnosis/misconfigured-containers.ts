@@ -1,5 +1,5 @@
 /** Repeats the registrator's warnings about this host's containers, such as that of a private port that is published. */
-import { groupBy, sharedNameNotePrefix } from '../../base/lib/index.ts';
+import { sharedNameNotePrefix } from '../../base/lib/index.ts';
 import type { ReportedContainer } from '../../base/model/index.ts';
 import { type Finding, formatList, misconfigurationFinding } from '../../views/index.ts';
 import type { Host } from '../host-view/index.ts';
@@ -10,7 +10,7 @@ const containersMax = 20;
 /** With `mergesSharedNames`, the containers that are only warned of the same shared name get one finding together. */
 export function findMisconfiguredContainers(host: Host, { mergesSharedNames = false } = {}): readonly Finding[] {
   const started = host.containers.filter(({ startedAt }) => startedAt !== '');
-  const groups = groupBy(
+  const groups = Map.groupBy(
     started,
     (container) => (mergesSharedNames ? sharedNamesOf(container) : undefined) ?? container,
   );

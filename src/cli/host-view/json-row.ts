@@ -1,5 +1,5 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { type DeployedContainer, groupBy, isBroken, readServiceMeta } from '../../base/lib/index.ts';
+import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/lib/index.ts';
 import {
   bySeverity,
   faultLabelOf,
@@ -33,7 +33,7 @@ export function toJsonRows(rows: readonly HostRow[], deployed: readonly Deployed
 function sortByState(rows: readonly HostRow[]): readonly HostRow[] {
   const worstIn = (group: readonly HostRow[]): State =>
     worstOf(group.map((row) => (row.health.isStarting ? row.state : severityOf(row))));
-  const groups = [...groupBy(rows, ({ container, key }) => container?.id ?? key).values()];
+  const groups = [...Map.groupBy(rows, ({ container, key }) => container?.id ?? key).values()];
   return groups.sort((a, b) => bySeverity(worstIn(a), worstIn(b))).flat();
 }
 

@@ -1,5 +1,4 @@
 /** Explains why a service cannot be placed as the file or the command says. */
-import { groupBy } from '../../base/lib/index.ts';
 import { formatFullList, formatList } from '../../views/index.ts';
 import { absentHostsOf, areUsableHosts, type Placement } from '../decisions/placement/placement.ts';
 import { hostNames, hostsLine, type ServiceOnHost } from '../decisions/placement/service-on-host.ts';
@@ -45,7 +44,7 @@ function* checkMissingHosts(placements: readonly Placement[]): PlanFindings {
     ({ service: { replicas, definition, hosts } }) =>
       replicas > 0 && definition.provider === undefined && namesIn(hosts).length === 0,
   );
-  for (const [line, group] of groupBy(unplaced, (each) => hostsLine(suggestionFor(each)))) {
+  for (const [line, group] of Map.groupBy(unplaced, (each) => hostsLine(suggestionFor(each)))) {
     const names = formatFullList(group.map(({ service }) => service.name));
     const [verb, target] = group.length === 1 ? ['has', 'the service'] : ['have', 'each of them'];
     const hosts = suggestionFor(group[0]!).map(({ host }) => host.name);

@@ -1,5 +1,5 @@
 /** Combines the decisions from which the checks and the steps start. */
-import { groupBy, memoize } from '../../base/lib/index.ts';
+import { memoize } from '../../base/lib/index.ts';
 import { indexBy } from '../input/lookups.ts';
 import type { Service } from '../input/project.ts';
 import type { Situation } from '../input/situation.ts';
@@ -16,7 +16,7 @@ export interface Layout {
 
 const hostCountsOf = memoize(({ situation, placements }: Layout) => {
   const onHosts = instancesOf(situation, placements).flat();
-  const hostsByNetwork = indexBy(groupBy(onHosts, ({ host }) => host.name).values(), (ofHost) =>
+  const hostsByNetwork = indexBy(Map.groupBy(onHosts, ({ host }) => host.name).values(), (ofHost) =>
     ofHost.flatMap(({ service }) => networkNamesOf(service, situation.project.services)),
   );
   return (network: string): number => hostsByNetwork(network).length;

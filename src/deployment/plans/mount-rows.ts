@@ -1,5 +1,4 @@
 /** Shows what each volume and relative path holds when its service starts. */
-import { groupBy } from '../../base/lib/index.ts';
 import { isInherited } from '../decisions/data/inheritance.ts';
 import { isNamedVolume, isUnresolved, locationOf, otherPlaceOf, stateOf } from '../decisions/data/places.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
@@ -24,7 +23,9 @@ export function mountRows(
       ];
     }),
   );
-  return [...groupBy(rows, (row) => row.join('\0'))].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, same]) => same[0]!);
+  return [...Map.groupBy(rows, (row) => row.join('\0'))]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, same]) => same[0]!);
 }
 
 const nameOf = (mount: Mount): string => (isNamedVolume(mount) ? mount.source : (mount.relativePath ?? mount.source));

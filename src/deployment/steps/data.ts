@@ -1,5 +1,4 @@
 /** Plans the creation of the data on its hosts, and the links to what they already have. */
-import { groupBy } from '../../base/lib/index.ts';
 import type { Placement } from '../decisions/placement/placement.ts';
 import { pathWithin } from '../input/data-names.ts';
 import { agentImageOf, type Host, linkedPathOf } from '../input/hosts.ts';
@@ -17,7 +16,7 @@ function usesOf(placements: readonly Placement[]): readonly Use[] {
     .flatMap(({ targets }) => targets)
     .flatMap(({ host, service }) => service.mounts.map((mount) => ({ host, mount })))
     .filter(({ mount }) => mount.data !== undefined || mount.existing);
-  return [...groupBy(all, ({ host, mount }) => `${mount.source}\0${host.name}`)]
+  return [...Map.groupBy(all, ({ host, mount }) => `${mount.source}\0${host.name}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, uses]) => uses[0]!);
 }

@@ -1,5 +1,5 @@
 /** Plans one connection to a private port for each pair of hosts, which shows whether their network carries private calls. */
-import { groupBy, memoize } from '../../base/lib/index.ts';
+import { memoize } from '../../base/lib/index.ts';
 import type { Call } from '../decisions/calls/calls.ts';
 import { certaintyOfPath } from '../decisions/calls/certainty.ts';
 import { sharesNetwork } from '../decisions/calls/networks.ts';
@@ -29,7 +29,7 @@ export function pathChecks(
   );
   const failureOf = (path: Path): 'error' | 'warning' =>
     isError(situation, certaintyOfPath(path, calls)) ? 'error' : 'warning';
-  return [...groupBy(paths, (path) => `${path.from.name} ${failureOf(path)}`).values()].map((all) => [
+  return [...Map.groupBy(paths, (path) => `${path.from.name} ${failureOf(path)}`).values()].map((all) => [
     'check_paths',
     all[0]!.from.name,
     failureOf(all[0]!),

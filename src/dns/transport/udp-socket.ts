@@ -28,16 +28,9 @@ export interface UdpReceiver {
 
 /**
  * The option that lets per-address sockets share a port with the wildcard socket. SO_REUSEPORT is limited to one user's
- * sockets, so another user cannot intercept queries. Node.js supports it on Linux from version 22.12.
+ * sockets, so another user cannot intercept queries. Only Linux has it in that form.
  */
-const sharing: { readonly reusePort?: boolean; readonly reuseAddr?: boolean } = canSharePort()
-  ? { reusePort: true }
-  : { reuseAddr: true };
-
-function canSharePort(): boolean {
-  const [major, minor] = process.versions.node.split('.').map(Number) as [number, number];
-  return process.platform === 'linux' && (major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12));
-}
+const sharing = process.platform === 'linux' ? { reusePort: true } : { reuseAddr: true };
 
 /**
  * Rejects if the address cannot be bound.

@@ -79,7 +79,7 @@ export class QueryCoalescer {
     const { waitedMs, wasWaiter } = request.rawRequest;
     if (request.index === 0 || request.scope === 'agent') return;
     // A pipelined response has no socket until the previous response is sent. If its client disconnects before that,
-    // older versions of Node.js emit no `close` event, and the waiters would never get a response.
+    // Node.js may emit no `close` event, and the waiters would never get a response.
     if (response.socket === null) return;
     // A flight is a group of identical queries that share one response. If an up-to-date flight exists, a request
     // normally opens no second one. The exception is a request that waited in an earlier flight without getting a

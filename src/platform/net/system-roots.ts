@@ -79,8 +79,8 @@ function readBundle(env: Environment): readonly string[] {
 function nodeRoots(env: Environment): readonly string[] {
   // The module is loaded on demand, because most commands need no TLS.
   const tls = process.getBuiltinModule('node:tls');
-  // The defaults include the CAs that options such as `--use-system-ca` add. Node.js 20 cannot list them.
-  const defaults = (tls as { getCACertificates?(type: 'default'): string[] }).getCACertificates?.('default') ?? [];
+  // The defaults include the CAs that options such as `--use-system-ca` add.
+  const defaults = tls.getCACertificates('default');
   const extra = read(env['NODE_EXTRA_CA_CERTS'] ?? '');
   return [...new Set([...tls.rootCertificates, ...defaults]), ...extra];
 }

@@ -1,6 +1,7 @@
 /** ECS and Swarm replace a crashed container and keep the old one for hours. This file recognizes such a container. */
-import { areDifferentWorkloads, groupBy, isSameComposeService } from '../../base/lib/index.ts';
+import { areDifferentWorkloads, isSameComposeService } from '../../base/lib/index.ts';
 import type { ContainerExit, HostReport, ReportedContainer } from '../../base/model/index.ts';
+import { groupBy } from '../group-by.ts';
 
 /**
  * Returns whether each service of an exited container has got a new container since, perhaps on another host. A

@@ -1,7 +1,8 @@
 /** Finds the names that several Compose projects or ECS clusters use, so that a call reaches any of them. */
-import { ecsClusterOf, groupBy, readServiceMeta } from '../../base/lib/index.ts';
+import { ecsClusterOf, readServiceMeta } from '../../base/lib/index.ts';
 import type { NodeService } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
+import { groupBy } from '../group-by.ts';
 import type { Finding } from './finding.ts';
 import type { Instance } from './instance-findings.ts';
 

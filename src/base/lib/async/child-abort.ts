@@ -1,6 +1,6 @@
 /**
- * Runs `work` with a controller of its own, which also aborts when `signal` does. On Node.js 20, `AbortSignal.any`
- * would leave a reference in `signal` for each call, so a watch that runs for months would grow without limit.
+ * Runs `work` with a controller of its own, which also aborts when `signal` does. Unlike with `AbortSignal.any`,
+ * nothing of the call remains in `signal` afterwards, which may live for months.
  */
 export async function withChildAbort<T>(
   signal: AbortSignal | undefined,

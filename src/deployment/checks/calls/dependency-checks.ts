@@ -1,5 +1,4 @@
 /** Reports, before any change, the calls between hosts that the Compose file shows to be impossible. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { Call } from '../../decisions/calls/calls.ts';
 import { certaintyOfCall } from '../../decisions/calls/certainty.ts';
 import { obstaclesOf } from '../../decisions/calls/obstacles.ts';
@@ -10,9 +9,9 @@ import { type PlanFindings, refusalOrWarning } from '../finding.ts';
 
 export function* checkDependencies(situation: Situation, calls: readonly Call[]): PlanFindings {
   const [refused, warned] = [new Set<string>(), new Set<string>()];
-  for (const pair of groupBy(calls, ({ from, to }) => `${from.service.name} ${to[0]!.service.name}`).values()) {
+  for (const pair of Map.groupBy(calls, ({ from, to }) => `${from.service.name} ${to[0]!.service.name}`).values()) {
     const findings = pair.flatMap((call) => obstaclesOf(situation, call).map((obstacle) => ({ call, obstacle })));
-    for (const [obstacle, found] of groupBy(findings, (each) => each.obstacle)) {
+    for (const [obstacle, found] of Map.groupBy(findings, (each) => each.obstacle)) {
       const { from, to } = found[0]!.call;
       const callers = hostNames(found.map(({ call }) => call.from));
       const isRefused = found.some(({ call }) => isError(situation, certaintyOfCall(situation, call)));

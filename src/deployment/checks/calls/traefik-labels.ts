@@ -1,5 +1,4 @@
 /** Turns the Traefik labels of a service into labels for the proxy's own container, which route to the service's name. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { ServiceOnHost } from '../../decisions/placement/service-on-host.ts';
 import { declaredPortsOf } from '../../decisions/ports/declared-ports.ts';
 import type { Service } from '../../input/project.ts';
@@ -33,7 +32,7 @@ function routesOf(serviceOnHost: ServiceOnHost): readonly (readonly [key: string
   const { name } = serviceOnHost.service;
   const labels = new Map([...labelsOf(serviceOnHost.service)].filter(([key]) => key.startsWith('traefik.http.')));
   const namesOf = (section: string): string[] => [
-    ...groupBy(
+    ...Map.groupBy(
       [...labels.keys()].filter((key) => key.split('.')[2] === section),
       (key) => key.split('.')[3]!,
     ).keys(),

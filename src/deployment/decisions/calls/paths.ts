@@ -1,5 +1,4 @@
 /** Lists the pairs of hosts between which calls are possible, whatever the Compose file mentions. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { Host } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
 import { instancesOf, type Placement } from '../placement/placement.ts';
@@ -38,5 +37,5 @@ export function pathsTo(
 }
 
 function groupByHost(onHosts: readonly ServiceOnHost[]): readonly (readonly ServiceOnHost[])[] {
-  return [...groupBy(onHosts, ({ host }) => host.name).values()];
+  return [...Map.groupBy(onHosts, ({ host }) => host.name).values()];
 }

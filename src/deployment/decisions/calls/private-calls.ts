@@ -1,5 +1,4 @@
 /** Finds the hosts whose agents must support private ports. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { Host } from '../../input/hosts.ts';
 import type { Situation } from '../../input/situation.ts';
 import { instancesOf, type Placement, placementOf } from '../placement/placement.ts';
@@ -25,7 +24,7 @@ export function hostsWithPrivateCalls(situation: Situation, placements: readonly
   const involved = new Set<Host>();
   // The first callee usually involves all hosts, which leaves no hosts to examine for the others.
   let uninvolved = onHosts;
-  for (const [, callees] of groupBy(onHosts.filter(hasPrivatePort), ({ service }) => service.name)) {
+  for (const [, callees] of Map.groupBy(onHosts.filter(hasPrivatePort), ({ service }) => service.name)) {
     const callee = callees[0]!;
     const own = isDeployed(callee) ? callees : [];
     const callers = uninvolved.filter(

@@ -1,5 +1,4 @@
 /** Decides which files of the workstation are copied, and where a host keeps them. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { ContainerMount, Host } from '../../input/hosts.ts';
 import type { Mount } from '../../input/project.ts';
 import { type Report, ReportError } from '../../input/report.ts';
@@ -30,7 +29,7 @@ const copiedMountsOf = (onHosts: readonly ServiceOnHost[]): readonly Mount[] =>
 /** The report refers to a path by its index in this list, because a heading cannot hold every path. */
 export function copiedSourcesOf(placements: readonly Placement[]): readonly Mount[] {
   const mounts = copiedMountsOf(placements.flatMap(({ targets }) => targets));
-  return [...groupBy(mounts, ({ source }) => source).values()].map((all) => all[0]!);
+  return [...Map.groupBy(mounts, ({ source }) => source).values()].map((all) => all[0]!);
 }
 
 export const isCopy = ({ source }: ContainerMount): boolean => source.includes(`/${directoryName}/`);
@@ -75,9 +74,9 @@ export function missingCopiesOf(
   copies: Copies,
 ): readonly { readonly host: Host; readonly copy: Copy; readonly mounts: readonly Mount[] }[] {
   const targets = placements.flatMap((each) => each.targets);
-  return [...groupBy(targets, ({ host }) => host.name).values()].flatMap((onHosts) => {
+  return [...Map.groupBy(targets, ({ host }) => host.name).values()].flatMap((onHosts) => {
     const { host } = onHosts[0]!;
-    return [...groupBy(copiedMountsOf(onHosts), ({ source }) => copies.get(source)!.digest)]
+    return [...Map.groupBy(copiedMountsOf(onHosts), ({ source }) => copies.get(source)!.digest)]
       .filter(([digest]) => !host.copies!.names.includes(digest))
       .map(([, mounts]) => ({ host, copy: copies.get(mounts[0]!.source)!, mounts }));
   });

@@ -1,5 +1,4 @@
 /** Plans the steps that inspect each host's images, and that ask Compose what has changed. They change no container. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { Call } from '../../decisions/calls/calls.ts';
 import { hostsWithPrivateCalls } from '../../decisions/calls/private-calls.ts';
 import { needsDefaultResolver } from '../../decisions/calls/resolver.ts';
@@ -48,7 +47,7 @@ export function preparationSteps(
   );
   return [
     ...measured.map((host) => ['measure_volumes', host] as const),
-    ...[...groupBy(targets, ({ host }) => host.name)].flatMap(([host, onHosts]) => [
+    ...[...Map.groupBy(targets, ({ host }) => host.name)].flatMap(([host, onHosts]) => [
       ['inspect_images', host, ...new Set(onHosts.map(({ service }) => service.image))] as const,
       ...(awaitsAdditions ? [] : comparisonSteps(project, host, onHosts)),
     ]),

@@ -1,5 +1,4 @@
 /** Plans the rounds in which the hosts get their images: a survey, the pulls and builds, and the copies. */
-import { groupBy } from '../../../base/lib/index.ts';
 import type { Choice } from '../../decisions/images/choice.ts';
 import { isBuiltWithTag } from '../../decisions/images/policy.ts';
 import { sourcesOf } from '../../decisions/images/sources.ts';
@@ -20,7 +19,7 @@ export function imageSurveySteps(situation: Situation, placements: readonly Plac
   const onHosts = sourcesOf(situation, placements)
     .filter(({ service }) => matters(service))
     .flatMap(({ service, onHosts: all }) => all.map((serviceOnHost) => ({ ...serviceOnHost, service })));
-  return [...groupBy(onHosts, ({ host }) => host.name)].flatMap(([host, own]): PreparationStep[] => {
+  return [...Map.groupBy(onHosts, ({ host }) => host.name)].flatMap(([host, own]): PreparationStep[] => {
     const references = own.flatMap(({ service, containers }) => [
       service.image,
       ...containers.map((each) => each.imageId),
@@ -54,7 +53,7 @@ function contextSteps({ name, definition }: Service): readonly PreparationStep[]
 
 function acquisitionStepsOf(host: Host, choices: readonly Choice[]): readonly PreparationStep[] {
   const own = choices.filter(({ acquirers }) => acquirers.includes(host));
-  const byKind = groupBy(own, ({ acquisition }) => acquisition);
+  const byKind = Map.groupBy(own, ({ acquisition }) => acquisition);
   const stepOf = (kind: ImageStepKind, all: readonly Choice[]): PreparationStep => [
     kind,
     host.name,

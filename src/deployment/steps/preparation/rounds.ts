@@ -1,5 +1,4 @@
 /** Puts the steps of the preparation into rounds. Each round needs the results of the previous one. */
-import { groupBy } from '../../../base/lib/index.ts';
 import { additionsOf } from '../../decisions/additions.ts';
 import { choicesOf } from '../../decisions/images/choice.ts';
 import type { Layout } from '../../decisions/layout.ts';
@@ -35,7 +34,7 @@ export function imageRound({ situation, placements, calls }: Layout, acquires: b
 export function derivationRound({ situation, placements }: Layout, copies: Copies): readonly PreparationStep[] {
   const { project } = situation;
   const targets = project.block === undefined ? [] : placements.flatMap((each) => each.targets);
-  const steps = [...groupBy(targets, ({ host }) => host.name)].flatMap(([host, onHosts]): PreparationStep[] => [
+  const steps = [...Map.groupBy(targets, ({ host }) => host.name)].flatMap(([host, onHosts]): PreparationStep[] => [
     [
       'set_additions',
       host,

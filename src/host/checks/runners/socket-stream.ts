@@ -11,7 +11,7 @@ const partialLineBytesMax = 1024;
 /**
  * Presents a connected socket to the HTTP client as a plain stream, and bounds the work that the server can cause.
  *
- * The client cannot use the socket itself. Node.js 24 takes a socket with unread data for a stale one from a pool, and
+ * The client cannot use the socket itself. Node.js takes a socket with unread data for a stale one from a pool, and
  * fails the request. A new connection has such data if the server's part of the TLS handshake arrives quickly, or if the
  * server responds without waiting for the request.
  *

@@ -3,9 +3,10 @@
  * sorts them.
  */
 import type { RegistratorView } from '../../../http/index.ts';
-import { groupBy, readServiceMeta } from '../../../base/lib/index.ts';
+import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { NodeService, TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
+import { groupBy } from '../../../views/group-by.ts';
 import {
   bySeverity,
   hasNoResult,

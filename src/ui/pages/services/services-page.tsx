@@ -5,8 +5,8 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
-import { groupBy } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
+import { groupBy } from '../../../views/group-by.ts';
 import {
   availabilityNames,
   count,

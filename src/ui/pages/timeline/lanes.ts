@@ -1,6 +1,7 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
-import { groupBy, portWaitNamed } from '../../../base/lib/index.ts';
+import { portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
+import { groupBy } from '../../../views/group-by.ts';
 import {
   aliasedPortWaitOf,
   bySeverity,
