@@ -155,7 +155,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(await portolan('doctor -metadata=never')).toMatch(
       /^The agent works, but 1 container on laptop is failing\.[^]*wiki \(critical\): exit status 1/,
     );
-    expect(await portolan('doctor wiki')).toMatch(/wiki on laptop fails the check .*: Exit status 2\./);
+    expect(await portolan('doctor wiki')).toMatch(/wiki on laptop fails the check .*: Exit status 1\./);
     expect(await portolan('ps')).toMatch(/wiki.*critical[^]*exit status 1/);
     expect(await rowInWebUi('wiki')).toMatch(/critical.*exit status 1/s);
   }
