@@ -19,7 +19,7 @@ export default defineConfig({
       DOCKER_HOST: noEngine,
       DOCKER_CONTEXT: '',
       PORTOLAN_TEST_ENGINE: process.env['DOCKER_HOST'] ?? '',
-      // Node.js 20 parses these certificates in every process, which adds about 0.1 s to each command that a test runs.
+      // The tests must not depend on the machine's additional certificate authorities.
       NODE_EXTRA_CA_CERTS: '',
       // npm needs them for a registry with a private CA (test/helpers/releases.ts).
       PORTOLAN_TEST_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '',

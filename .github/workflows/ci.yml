@@ -15,22 +15,16 @@ concurrency:
 
 jobs:
   test:
-    name: npm test on Node.js ${{ matrix.node }}
+    name: npm test
     runs-on: ubuntu-24.04
     timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm test
-        env:
-          PORTOLAN_TEST_NODE: current
 
   macos:
     name: npm test and the scripts on macOS
@@ -43,7 +37,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - name: Prefer the system's Bash 3.2 and tools to those of Homebrew
         run: printf '%s\n' /usr/bin /bin >>"$GITHUB_PATH"
@@ -60,7 +54,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm run check
 
@@ -78,5 +72,5 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm audit --omit=dev

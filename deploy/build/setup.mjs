@@ -7,6 +7,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync, 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { copyManual } from './copy-manual.mjs';
+import { requireNodeVersion } from './node-version.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const bundle = join(root, 'dist', 'portolan.js');
@@ -33,10 +34,7 @@ function newestMtimeMs(dir) {
   return newest;
 }
 
-if (Number.parseInt(process.versions.node, 10) < 26) {
-  console.error(`==> Portolan requires Node.js 26 or later, but found ${process.version}.`);
-  process.exit(1);
-}
+requireNodeVersion();
 
 function bundleIsFresh() {
   if (!existsSync(bundle)) return false;

@@ -13,7 +13,7 @@ import { commandBlocks } from '../helpers/manual-blocks.mjs';
 const run = promisify(execFile);
 const timeout = 400_000;
 const isSkipped = browserSkipReason() !== undefined;
-const [newestMajor, ...olderMajors] = [12, 11, 10] as const;
+const [newestMajor, ...olderMajors] = [12, 11] as const;
 const repository = resolve(import.meta.dirname, '../..');
 const blocks = commandBlocks(readFileSync(join(repository, 'docs/installation.md'), 'utf8'));
 const documented = (text: string): string => blocks.find(({ code }) => code.includes(text))!.code;

@@ -30,7 +30,7 @@ function parseCommand(): { readonly steps: readonly Step[]; readonly listsSuites
 
 async function run(step: Step, report: Report): Promise<void> {
   const [program, ...args] = step.command;
-  const PATH = [resolve('node_modules/.bin'), step.env?.['PATH'] ?? process.env['PATH']].join(delimiter);
+  const PATH = [resolve('node_modules/.bin'), process.env['PATH']].join(delimiter);
   report.started(step);
   const child = spawn(program!, args, {
     env: { ...process.env, ...step.env, PATH },

@@ -25,7 +25,7 @@ export type TestEvent =
 /** How much of an error is sent, in characters. The output of the step has all of it. */
 const errorLengthMax = 4000;
 
-/** From Node.js 24 on, `readline` also ends a line at U+2028 and U+2029, which `JSON.stringify` does not escape. */
+/** `readline` also ends a line at U+2028 and U+2029, which `JSON.stringify` does not escape. */
 function send(event: TestEvent): void {
   const line = JSON.stringify(event).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
   writeSync(3, `${line}\n`);

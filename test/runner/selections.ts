@@ -1,23 +1,16 @@
 /** Turns the runner's arguments into steps. */
 import { isInProcess, suiteOf, testFiles } from './files.ts';
-import { currentNode, installedNode, oldestMajor, otherMajors } from './runtimes.ts';
 import { soakFiles } from './soak-files.ts';
-import { checkSteps, manualStep, newUserStep, type Step, systemSteps, testSteps } from './steps.ts';
-import { type Part, partOf, parts, smokeFiles, type Tier, tierOf, tiersIn } from '../helpers/tiers.ts';
+import { checkSteps, manualStep, type Step, systemSteps, testSteps } from './steps.ts';
+import { type Part, partOf, parts, type Tier, tierOf, tiersIn } from '../helpers/tiers.ts';
 
 /** The fuzzers whose only size is the number of inputs. */
 const fuzzers = ['e2e/write-fuzz', 'chaos/fuzz'];
 
-/** The steps of a tier besides its own test files. Most repeat other tests in another environment. */
+/** The steps of a tier besides its own test files. */
 const furtherSteps: Partial<Record<`${Tier}:${Part}`, () => Step[]>> = {
   'ci:interop': () => [manualStep('pages')],
-  'release:interop': () => [manualStep('packages'), ...otherMajors.map(newUserStep)],
-  'nightly:cluster': () => {
-    const options = { node: installedNode(oldestMajor), repetition: `on Node.js ${oldestMajor}` };
-    return (['fast', 'ci'] as const).flatMap((tier) =>
-      testSteps(filesOf(tier).filter(isInProcess), { ...options, tiers: [tier] }),
-    );
-  },
+  'release:interop': () => [manualStep('packages')],
   'nightly:containers': () =>
     systemSteps(testFiles('engine/image', 'engine/compose'), {
       env: { PORTOLAN_TEST_IMAGE_STORE: 'containerd' },
@@ -33,13 +26,7 @@ function tierSteps(tier: Tier, selectedParts: readonly Part[], candidates = file
   return [...testSteps(files, { tiers: [tier] }), ...further];
 }
 
-/** Runs the files of the tier `fast`. The smoke tests use the current Node.js, on which `npm start` runs the agent. */
-function fastSteps(tiers: readonly Tier[]): Step[] {
-  return [
-    ...testSteps(filesOf('fast').filter(isInProcess), { tiers }),
-    ...systemSteps(smokeFiles, { tiers, node: currentNode }),
-  ];
-}
+const fastSteps = (tiers: readonly Tier[]): Step[] => testSteps(filesOf('fast'), { tiers });
 
 /** The nightly run. It has the full sizes and new seeds of all tiers, and the remaining tests of the tier `nightly`. */
 function soakSteps(): Step[] {

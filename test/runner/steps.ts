@@ -1,8 +1,7 @@
 /** Creates the runner's steps. Each step is one process. All test paths are relative to `test/`. */
 import { readFileSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { isInProcess, shortenToFolders, suiteOf } from './files.ts';
-import { fastestNode, imageMajor, installedNode, type Runtime } from './runtimes.ts';
 import { tagFilter, type Tier, tierOf } from '../helpers/tiers.ts';
 
 type Environment = Readonly<Record<string, string>>;
@@ -25,9 +24,7 @@ export interface Step {
   readonly repetition?: string | undefined;
 }
 
-interface StepOptions extends Pick<Step, 'env' | 'tiers' | 'repetition'> {
-  readonly node?: Runtime;
-}
+type StepOptions = Pick<Step, 'env' | 'tiers' | 'repetition'>;
 
 /** The expected duration of a file that durations.json does not list, by suite, in seconds. */
 const typicalSeconds: Readonly<Record<string, number>> = { engine: 90, e2e: 10 };
@@ -37,14 +34,9 @@ const batchSecondsMax = 45;
 
 const filterOf = (file: string, tiers: Step['tiers']): string => (tiers === undefined ? '' : tagFilter(file, tiers));
 
-function vitest(node: Runtime, paths: readonly string[], filter: string, workers: string): string[] {
-  const nativeLoading = [
-    '--configLoader=native',
-    '--experimental.viteModuleRunner=false',
-    '--experimental.nodeLoader=false',
-  ];
+function vitest(paths: readonly string[], filter: string, workers: string): string[] {
   return [
-    node.path,
+    process.execPath,
     'node_modules/vitest/vitest.mjs',
     'run',
     ...paths.map((path) => `test/${path}`),
@@ -52,7 +44,10 @@ function vitest(node: Runtime, paths: readonly string[], filter: string, workers
     ...(filter === '' ? [] : [`--tagsFilter=${filter}`]),
     '--reporter=dot',
     '--reporter=./test/runner/reporter.ts',
-    ...(node.major >= imageMajor ? nativeLoading : []),
+    // Node.js loads TypeScript itself, which is faster than Vite's module runner.
+    '--configLoader=native',
+    '--experimental.viteModuleRunner=false',
+    '--experimental.nodeLoader=false',
   ];
 }
 
@@ -70,12 +65,10 @@ export function checkSteps(): Step[] {
 
 /** Files with the same filter share one vitest invocation with all cores, so that each worker loads a source file only once. */
 function inProcessSteps(files: readonly string[], options: StepOptions): Step[] {
-  if (files.length === 0) return [];
-  const { node = fastestNode(), ...properties } = options;
   return [...new Set(files.map((file) => filterOf(file, options.tiers)))].map((filter) => {
     const group = files.filter((file) => filterOf(file, options.tiers) === filter);
-    const command = vitest(node, shortenToFolders(group), filter, '100%');
-    return { ...properties, name: nameOf(group, options), command, suite: 'unit', expectedSeconds: 150 };
+    const command = vitest(shortenToFolders(group), filter, '100%');
+    return { ...options, name: nameOf(group, options), command, suite: 'unit', expectedSeconds: 150 };
   });
 }
 
@@ -83,21 +76,11 @@ function nameOf([first, ...others]: readonly string[], { repetition }: StepOptio
   return [first, others.length > 0 && `and ${others.length} more`, repetition].filter(Boolean).join(' ');
 }
 
-/** It uses the current Node.js, because its unprivileged user may be unable to read the copy in the checkout. */
 export const manualStep = (subject: 'pages' | 'packages'): Step => ({
   name: `manual (${subject})`,
   command: [process.execPath, 'test/manual/run.mjs', subject],
   suite: 'manual',
   expectedSeconds: 200,
-});
-
-/** Runs `npm start` and `npm test` without root, from a source archive. It uses all cores, like the unit tests. */
-export const newUserStep = (major: number): Step => ({
-  name: `npm start and npm test as a new user on Node.js ${major}`,
-  command: ['bash', '.ci/new-user', String(major)],
-  suite: 'manual',
-  schedule: 'alone',
-  expectedSeconds: 130,
 });
 
 /** The cases that a file has in a later tier have their own duration. */
@@ -136,13 +119,10 @@ function batchesOf(files: readonly string[], tiers: Step['tiers']): Batch[] {
 
 export function systemSteps(files: readonly string[], options: StepOptions = {}): Step[] {
   if (files.length === 0) return [];
-  const { node = installedNode(imageMajor), ...properties } = options;
-  const PATH = [dirname(node.path), process.env['PATH']].join(delimiter);
   return batchesOf(files, options.tiers).map(({ files, filter, schedule, expectedSeconds }) => ({
-    ...properties,
+    ...options,
     name: nameOf(files, options),
-    command: vitest(node, files, filter, '1'),
-    env: { ...options.env, PATH },
+    command: vitest(files, filter, '1'),
     suite: suiteOf(files[0]!),
     schedule,
     expectedSeconds,

@@ -1,7 +1,7 @@
 /** Extends vitest's runner inside each worker. It caches compiled modules, and measures the CPU time of each case. */
-import module from 'node:module';
+import { enableCompileCache, flushCompileCache } from 'node:module';
 import { pathToFileURL } from 'node:url';
-import { type RunnerTask, TestRunner } from 'vitest';
+import { type RunnerTask, type RunnerTestFile, TestRunner } from 'vitest';
 
 declare module 'vitest' {
   interface TaskMeta {
@@ -10,13 +10,6 @@ declare module 'vitest' {
   }
 }
 
-/** The types of Node.js 20 lack these functions. */
-interface CompileCache {
-  enableCompileCache(directory: string): unknown;
-  flushCompileCache(): void;
-}
-
-const compileCache = module as typeof module & CompileCache;
 /** It is enabled by a call and not by NODE_COMPILE_CACHE, which the programs under test would inherit. */
 const compileCacheDirectory = '.cache/compile-cache';
 
@@ -26,13 +19,13 @@ function readCpuMs(): number {
 }
 
 export default class WorkerRunner extends TestRunner {
-  /** Whether Node.js loads the TypeScript files itself. steps.ts selects that where it is possible. */
+  /** Whether Node.js loads the TypeScript files itself. steps.ts selects that, but a plain `vitest` does not. */
   readonly #loadsNatively = !this.config.experimental.viteModuleRunner;
   readonly #startCpuMs = new WeakMap<RunnerTask, number>();
 
   override importFile(path: string, source: 'collect' | 'setup'): unknown {
     if (!this.#loadsNatively) return super.importFile(path, source);
-    compileCache.enableCompileCache(compileCacheDirectory);
+    enableCompileCache(compileCacheDirectory);
     // vitest would append the current time to the URL, which would add an entry to the cache in every run.
     return import(pathToFileURL(path).href);
   }
@@ -47,9 +40,9 @@ export default class WorkerRunner extends TestRunner {
     super.onAfterRunTask(test);
   }
 
-  override onAfterRunFiles(): void {
-    super.onAfterRunFiles();
+  override onAfterRunFiles(files: RunnerTestFile[]): void {
+    super.onAfterRunFiles(files);
     // Node.js writes the cache at a normal exit, but vitest ends its workers with a signal.
-    if (this.#loadsNatively) compileCache.flushCompileCache();
+    if (this.#loadsNatively) flushCompileCache();
   }
 }

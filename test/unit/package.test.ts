@@ -10,10 +10,11 @@ interface Package {
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
   readonly bundleDependencies: boolean;
+  readonly engines: { readonly node: string };
   readonly dependencies: Readonly<Record<string, string>>;
 }
 const root = resolve(import.meta.dirname, '../..');
-const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
+const { bin, files, scripts, dependencies, bundleDependencies, engines } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
@@ -61,6 +62,15 @@ test('the executable starts without the ES module loader of Node.js', () => {
   const output = execFileSync(process.execPath, ['-e', script, resolve(root, bin['portolan']!), 'version']).toString();
   expect(output).toMatch(/^Portolan v/);
   expect(output).not.toContain('modules/esm');
+});
+
+test.each(['dist/portolan.js', 'deploy/build/setup.mjs'])('%s refuses the Node.js before that of `engines`', (path) => {
+  const required = Number(/\d+/.exec(engines.node)![0]);
+  const pretend = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${required - 1}.9.0' })`;
+  expect(spawnSync(process.execPath, ['--import', pretend, resolve(root, path)], { encoding: 'utf8' })).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(`requires Node.js ${required} or later`),
+  });
 });
 
 test('every bundled package is in the SBOM and has a licence notice', () => {

@@ -31,8 +31,8 @@ import { Results, rowNames } from './rows.ts';
 import { complete, type Program, quick, regression, type Settings } from './settings.ts';
 
 const command = 'npm run bench -- lookups --against consul';
-/** The published figures apply to the recommended version of Node.js. */
-const publishedNodeMajor = 24;
+/** The published figures apply to the image's version of Node.js. */
+const publishedNodeMajor = 26;
 
 function fail(message: string): never {
   progress(message);

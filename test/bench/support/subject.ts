@@ -78,8 +78,8 @@ export function consulOrReason(root: string): Subject | string {
 const noEngine = 'unix:///nonexistent/portolan-bench/docker.sock';
 
 /**
- * The environment of all measured programs. NODE_EXTRA_CA_CERTS is unset, because Node.js 20 loads those certificates
- * at start-up, which takes longer than a whole CLI command. The benchmarks do not use TLS.
+ * The environment of all measured programs. NODE_EXTRA_CA_CERTS is unset, so that the figures do not depend on the
+ * machine's certificates.
  */
 export const subjectEnv: NodeJS.ProcessEnv = { ...process.env, DOCKER_HOST: noEngine, NODE_EXTRA_CA_CERTS: undefined };
 

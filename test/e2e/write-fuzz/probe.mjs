@@ -25,10 +25,8 @@ function mainThreadCpuClock() {
     const buffer = Buffer.alloc(64);
     return () => Number.parseInt(buffer.toString('latin1', 0, readSync(file, buffer, 0, buffer.length, 0)), 10) / 1e6;
   }
-  // Other systems use the CPU time that Node.js reports. Before Node.js 22.19, that is the time of all threads, which
-  // is an upper bound.
   return () => {
-    const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage();
+    const { user, system } = process.threadCpuUsage();
     return (user + system) / 1000;
   };
 }

@@ -24,7 +24,6 @@ for folder in "$cache"/compose/*; do
   [ ! -x "$folder/cli-plugins/docker-compose" ] || report Compose basename "$folder"
 done
 report Consul "$cache/peer/usr/bin/consul" version
-for program in "$cache"/node*/bin/node; do report Node.js "$program" --version; done
 
 report 'Docker (PATH)' dockerd --version
 report 'containerd (PATH)' containerd --version

@@ -6,7 +6,6 @@
 # Programs that are already present are skipped. test/helpers/programs/peer.sh downloads Consul itself.
 set -eu
 
-# The newest version that runs on Node.js 20.
 npm_consul=2.0.1
 # The tools suite requires the versions in docs/reference/compatibility.md.
 traefik=3.7.1

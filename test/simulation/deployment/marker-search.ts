@@ -1,5 +1,5 @@
 /**
- * Runs the marker test with new seeds, and prints each history that fails. It needs Node.js 24. Some of those are false
+ * Runs the marker test with new seeds, and prints each history that fails. Some of those are false
  * alarms, so it is not a test of any tier, and no release waits for it. See "The nightly run" in docs/testing.md.
  */
 import { loadPrograms } from '../../helpers/deployment-model/programs.ts';

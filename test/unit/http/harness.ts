@@ -236,7 +236,7 @@ async function inject(
     payload: Buffer.from(body),
     ...(signal === undefined ? {} : { signal }),
   });
-  // The cast is needed because Node.js 20 has `getRawHeaderNames` but its type declarations omit it.
+  // The cast is needed because Node.js has `getRawHeaderNames` but its type declarations omit it.
   const { res } = reply.raw as { readonly res: object } as { readonly res: { getRawHeaderNames(): string[] } };
   const names = res.getRawHeaderNames();
   return responseOf(

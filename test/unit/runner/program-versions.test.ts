@@ -56,7 +56,6 @@ test('the version of every installed program is printed on one line', { tags: 'c
     'engines/docker-compose.version': '5.5.1\n',
     'compose/2.26.1/cli-plugins/docker-compose': stub('dev'),
     'peer/usr/bin/consul': stub('Consul v1.8.7\nProtocol 2 spoken by default'),
-    'node24/bin/node': stub('v24.1.0'),
   });
   expect(lines).toEqual([
     'Docker: Docker version 29.0.1',
@@ -67,7 +66,6 @@ test('the version of every installed program is printed on one line', { tags: 'c
     'Compose: 5.5.1',
     'Compose: 2.26.1',
     'Consul: Consul v1.8.7',
-    'Node.js: v24.1.0',
   ]);
 });
 

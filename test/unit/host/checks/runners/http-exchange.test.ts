@@ -59,7 +59,7 @@ test.each([
   expect(await exchange([`${ok}X: ${'a'.repeat(bytes)}\r\n\r\n`])).toContain(expected);
 });
 
-/** Node.js 26 joins the chunks of one read, so they take no time of their own, and only the limits of bytes apply. */
+/** Later releases of Node.js 26 join the chunks of one read, so they take no time, and only the limits of bytes apply. */
 async function parserJoinsChunks(): Promise<boolean> {
   let pieces = 0;
   await exchange([chunked, `${'1\r\na\r\n'.repeat(100)}${lastChunks}`], () => pieces++);
