@@ -166,6 +166,8 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
 
   test('a command check runs once for all ports of a container', async ({ expect }) => {
     const check = ['-l', 'SERVICE_CHECK_DOCKER=true; sleep 0.5', '-l', 'SERVICE_NAME=ftp'];
+    // The container listens on nothing.
+    check.push('-l', 'SERVICE_CHECK_TCP=false');
     await fixture.run('ftp', '--pids-limit=16', '-p', '7200-7220:7200-7220', ...check, 'acme/plain');
     const results = await until('the first results', async () => {
       const checks = Object.values(await checksOf(fixture.agent)).filter(({ ServiceName }) =>

@@ -78,6 +78,16 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a reside
     await waitUntil('a shell in the next run', async () => (await run()).by === 'shell');
   });
 
+  test('ends if such a container shuts down by itself, because its command then fails', async () => {
+    const entryPoint = 'until [ -e /tmp/down ]; do sleep 0.1; done; while kill -0 -1; do sleep 0.1; done; exit 0';
+    const id = await docker.run('acme/plain', 'sh', '-c', entryPoint);
+    const run = await new CheckedContainer(docker, id).residentCommand('sh', '-c', '[ ! -e /tmp/down ]');
+    await docker.api.exec(id, ['touch', '/tmp/down']);
+    expect(await run()).toMatchObject({ exitCode: 1, by: 'shell' });
+    await waitUntil('the end of the container', async () => !(await docker.api.isRunning(id)));
+    expect(await docker.docker('inspect', '--format={{.State.ExitCode}}', id)).toBe('0');
+  });
+
   test('leaves a background child running, and keeps its output out of other runs', { tags: 'release' }, async () => {
     const id = await docker.run('acme/plain');
     const container = new CheckedContainer(docker, id);

@@ -120,6 +120,7 @@ test('arguments reach the program unchanged', () => {
 
 test('commands share one shell, which closes with the last of them', async () => {
   const { add, run, shells, state, engine } = setUp();
+  state.exec = { ...state.exec, exitCode: 2 };
   const [first, second] = [await add(), await add()];
   state.reply = complete('shell', 2);
   expect(await run(first)).toEqual({ exitCode: 2, output: Buffer.from('shell'), outputBytesTotal: 5, timedOut: false });
@@ -150,6 +151,22 @@ test.each([
   emit('start');
   expect(textOf(await run(command))).toBe('shell');
 });
+
+test.each(['passes again', 'is removed'])(
+  'a container has no shell from the failure of a command that used to pass until it %s',
+  async (end) => {
+    const { add, run, shells, state, clock } = setUp();
+    const [failing, other] = [await add(), await add()];
+    state.reply = complete('shell', 1);
+    expect([(await run(failing)).exitCode, shells[0]!.destroyed]).toEqual([1, true]);
+    state.reply = complete('shell');
+    await clock.advance(3_600_000);
+    expect([textOf(await run(other)), shells.length]).toEqual(['exec', 1]);
+    if (end === 'is removed') failing.close();
+    else await run(failing);
+    expect(textOf(await run(other))).toBe('shell');
+  },
+);
 
 test('a stop signal lets the running command finish before the shell ends', async () => {
   const { add, run, shells, state, emit, clock } = setUp();
