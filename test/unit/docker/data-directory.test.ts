@@ -39,7 +39,7 @@ function prepare({ before = [], after = [], files = {}, owners = {}, env = {}, .
   const mountinfo = `1 0 0:1 / / rw - overlay overlay rw\n${lines.join('')}`;
   const defaults = '/portolan/defaults/data-dir.json';
   for (const path of ['/portolan/data', '/consul/data']) mkdirSync(root + path, { recursive: true });
-  const all = { '/proc/self/mountinfo': mountinfo, [defaults]: scriptOf('data-dir.json'), ...files };
+  const all: Case['files'] = { '/proc/self/mountinfo': mountinfo, [defaults]: scriptOf('data-dir.json'), ...files };
   for (const [path, content] of Object.entries(all)) {
     mkdirSync(dirname(root + path), { recursive: true });
     writeFileSync(root + path, typeof content === 'string' ? relocate(content) : content);
