@@ -1,14 +1,20 @@
 /** Tells the checks from files and the API which container has published their target. */
-import { isLoopback } from '../../base/lib/index.ts';
+import { isLoopback, waitAtMost } from '../../base/lib/index.ts';
 import { detectNetworkMode } from '../../host/environment/index.ts';
 import { type FindPublisher, hostNames } from '../../host/checks/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
 import { bridgeNetworkOf } from './bridge-network.ts';
 import type { AgentContext } from './context.ts';
 
+/**
+ * How long the first runs wait for the list of containers, in ms. Without it, a dead port would pass after each start of
+ * the agent. The limit keeps a Docker that hangs from delaying the checks of other programs for long.
+ */
+const firstScanWaitMs = 2_000;
+
 /** Another host can use the same port number, so only the addresses that certainly lead to an engine's host count. */
 export function publisherLookup(
-  { addresses, config }: Pick<AgentContext, 'addresses' | 'config'>,
+  { addresses, config, clock, host: { registrations } }: Pick<AgentContext, 'addresses' | 'config' | 'clock' | 'host'>,
   registrators: () => readonly Registrator[],
 ): FindPublisher {
   const bridge = bridgeNetworkOf(addresses);
@@ -19,8 +25,10 @@ export function publisherLookup(
     const fromBridge = bridge === undefined ? [] : [...hostNames, ...bridge.hostAddresses()];
     return [ipv4, ipv6, addresses.nodeAddress, config.registrator.ip, ...fromBridge].includes(host);
   };
-  return ({ host: written, port }) => {
+  let firstScan: Promise<void> | undefined;
+  return async ({ host: written, port }) => {
     const host = written || 'localhost';
+    if (isThisHost(host)) await (firstScan ??= waitAtMost(clock, firstScanWaitMs, registrations.scanned));
     for (const registrator of registrators()) {
       const remoteAddress = registrator.engineIdentity()?.remoteAddress;
       if (remoteAddress === undefined ? !isThisHost(host) : remoteAddress !== host) continue;

@@ -1,5 +1,5 @@
 /** Protects a TCP check from a file or the API from the proxy, while a container has published its target. */
-import type { CheckRunner } from '../runner.ts';
+import type { CheckResult, CheckRunner } from '../runner.ts';
 import { type TcpOptions, tcpRunner } from '../runners/tcp.ts';
 import { graceMs, type ProxiedCheck, tcpBehindProxy } from './behind-proxy.ts';
 import type { CheckTarget } from './published-port.ts';
@@ -10,8 +10,8 @@ interface PortPublisher {
   readonly startedAt: string;
 }
 
-/** Returns undefined unless the target is certainly a published port. It sends no request. */
-export type FindPublisher = (target: CheckTarget) => PortPublisher | undefined;
+/** Resolves to undefined unless the target is certainly a published port. It sends no request. */
+export type FindPublisher = (target: CheckTarget) => Promise<PortPublisher | undefined>;
 
 /** Such a check outlives containers, so each run looks for the current one. */
 export function tcpBehindPublisher(
@@ -22,8 +22,8 @@ export function tcpBehindPublisher(
   const direct = tcpRunner(options);
   let current: (PortPublisher & { readonly runner: CheckRunner }) | undefined;
   let isHealthy = check.startsHealthy;
-  const currentRunner = (): CheckRunner => {
-    const publisher = findPublisher(check.target);
+  const currentRunner = async (): Promise<CheckRunner> => {
+    const publisher = await findPublisher(check.target);
     if (publisher === undefined) return direct;
     const { container, startedAt } = publisher;
     if (current?.container !== container || current.startedAt !== startedAt)
@@ -33,14 +33,14 @@ export function tcpBehindPublisher(
   return {
     graceMs,
     endsByTimeout: true,
-    run: (report, signal, releaseSlot) =>
-      currentRunner().run(
-        (result) => {
-          isHealthy = result.status === 'passing';
-          report(result);
-        },
-        signal,
-        releaseSlot,
-      ),
+    async run(report, signal, releaseSlot) {
+      const runner = await currentRunner();
+      if (signal.aborted) return;
+      const onResult = (result: CheckResult): void => {
+        isHealthy = result.status === 'passing';
+        report(result);
+      };
+      await runner.run(onResult, signal, releaseSlot);
+    },
   };
 }

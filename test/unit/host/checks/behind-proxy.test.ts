@@ -70,7 +70,7 @@ async function setUp(situation: Situation) {
   };
   const engines = [engine as unknown as DockerEngine];
   const sockets = new ContainerSockets({ clock, engines, runLimited: (_container, task) => task() });
-  const findPublisher = () =>
+  const findPublisher = async () =>
     state.publishedSince === undefined ? undefined : { container: 'c1', startedAt: state.publishedSince };
   const newRunner = () =>
     createRunner(
