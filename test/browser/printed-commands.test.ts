@@ -8,9 +8,9 @@ import { TestAgent } from '../helpers/agents/test-agent.ts';
 import { awkwardNames, meaningOf, ordinaryName, withName, wordsInShell } from '../helpers/printed-commands.ts';
 import { browserSkipReason, openBrowser, openPage } from './support.ts';
 
-describe.skipIf(browserSkipReason() !== undefined)('the commands of the web UI', () => {
+describe.skipIf(browserSkipReason() !== undefined)('the commands of the web UI', async () => {
   // The API rejects a path with an unprintable character, so such a name has no page.
-  const names = awkwardNames(12).filter((name) => !/[\p{Cc}\p{Cf}]/u.test(name));
+  const names = (await awkwardNames(12)).filter((name) => !/[\p{Cc}\p{Cf}]/u.test(name));
   let agent: TestAgent;
   let browser: Browser;
   let page: Page;

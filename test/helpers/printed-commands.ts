@@ -33,10 +33,10 @@ const shellSyntax = [
 const unprintable = ['\n', '\t', '\u0003', '\u001b[201~', '\u202e'];
 
 /** Returns the names that look like flags, followed by `count` random ones. */
-export function awkwardNames(count: number): readonly string[] {
+export async function awkwardNames(count: number): Promise<readonly string[]> {
   const piece = fc.constantFrom('a', 'é', '@', '+', ...flagLike, ...shellSyntax, ...unprintable);
   const name = fc.array(piece, { minLength: 1, maxLength: 4 }).map((pieces) => pieces.join(''));
-  return [...new Set([...flagLike, ...fc.sample(name, { numRuns: count, seed: runSeed })])];
+  return [...new Set([...flagLike, ...(await fc.sample(name, { numRuns: count, seed: runSeed }))])];
 }
 
 const programs = ['portolan', 'consul', 'docker', 'podman', 'dig', 'curl', 'ssh', 'ip', 'nsenter', 'tracepath'];

@@ -37,7 +37,7 @@ const queryTarget = { host: '127.0.0.1', dnsPort: 0, domain: 'consul', http: '' 
 describe.for(['bash', 'zsh', 'fish'])('%s', (shell) => {
   test.skipIf(isMissing(shell))('passes each name as one word', async () => {
     // fish has no `$'...'`, and rejects a command with an unprintable character.
-    const names = awkwardNames(300).filter((name) => shell !== 'fish' || !/[\p{Cc}\p{Cf}]/u.test(name));
+    const names = (await awkwardNames(300)).filter((name) => shell !== 'fish' || !/[\p{Cc}\p{Cf}]/u.test(name));
     const script = names.map((name) => commandLine(String.raw`printf '%s\037'`, {}, [name])).join('\n');
     const expected = names.flatMap((name) => (name.startsWith('-') ? ['--', name] : [name]));
     expect((await run(shell, script)).split('\u001f').slice(0, -1)).toEqual(expected);
@@ -47,7 +47,7 @@ describe.for(['bash', 'zsh', 'fish'])('%s', (shell) => {
 test.skipIf(isMissing('docker'))('docker asks its daemon for the container with that name', async () => {
   const { address, urls } = await recordRequests();
   // Docker removes the white space around a name.
-  const names = awkwardNames(15).filter((name) => name === name.trim());
+  const names = (await awkwardNames(15)).filter((name) => name === name.trim());
   const script = names.map((name) => `${logsCommand(name)} || true`).join('\n');
   await run('bash', script, { DOCKER_HOST: `tcp://${address}`, DOCKER_API_VERSION: '1.43' });
   const asked = urls.flatMap(({ pathname }) => /\/containers\/(.*)\/json$/.exec(pathname)?.[1] ?? []);
@@ -56,7 +56,7 @@ test.skipIf(isMissing('docker'))('docker asks its daemon for the container with 
 
 test.skipIf(isMissing('curl'))('curl asks for the service and the datacenter with that name', async () => {
   const { address: http, urls } = await recordRequests();
-  const names = awkwardNames(15);
+  const names = await awkwardNames(15);
   await run('bash', names.map((name) => curlCommand(name, { ...queryTarget, http, datacenter: name })).join('\n'));
   expect(urls.map(({ pathname, searchParams }) => [decodeURIComponent(pathname), searchParams.get('dc')])).toEqual(
     names.map((name) => [`/v1/health/service/${name}`, name]),

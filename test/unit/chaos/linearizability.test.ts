@@ -191,16 +191,16 @@ describe('the linearizability checker', () => {
     return history;
   });
 
-  test('the checker accepts every generated linearizable history', () => {
-    assert(
+  test('the checker accepts every generated linearizable history', async () => {
+    await assert(
       property(linearizableHistories, (history) => {
         expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
       }),
     );
   });
 
-  test('the checker rejects a linearizable history followed by a read of a value that was never written', () => {
-    assert(
+  test('the checker rejects a linearizable history followed by a read of a value that was never written', async () => {
+    await assert(
       property(linearizableHistories, (history) => {
         const after = history.length * 10 + 1_000;
         const corrupted = [...history, op(after, after + 1, get, pair('nobody', 1_000_000))];

@@ -155,7 +155,7 @@ describe.each(views)('the commands of %s', (title, commandsFor, ordinary) => {
   });
 
   test('mean the same with an awkward name', { tags: 'ci' }, async () => {
-    const names = awkwardNames(sizeOf({ quick: 25, soak: 2_000 }));
+    const names = await awkwardNames(sizeOf({ quick: 25, soak: 2_000 }));
     const printed = await Promise.all(names.map(async (name) => await commandsFor(name)));
     expect(printed.flat().filter((command) => /[\p{Cc}\p{Cf}]/u.test(command))).toEqual([]);
     const calls = wordsInShell([...ordinary, ...printed.flat()]);

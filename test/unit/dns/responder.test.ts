@@ -438,7 +438,7 @@ test('corrupt packets cause no crash and no malformed response', { tags: 'ci' },
 test('random bytes cause no crash and no malformed response', async () => {
   const { responder } = setUp();
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 600 }), async (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 600 }), async (bytes) => {
       const reply = await responder.respond(Buffer.from(bytes), 'udp', 'c');
       if (reply !== null) decodeReply(reply);
     }),

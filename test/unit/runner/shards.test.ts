@@ -5,9 +5,9 @@ import { shardOf } from '../../runner/shards.ts';
 const stepsOf = (durations: readonly number[]) =>
   durations.map((expectedSeconds, index) => ({ index, suite: 'engine', expectedSeconds }));
 
-test('each step is in one shard, and two shards differ by at most the longest step', () => {
+test('each step is in one shard, and two shards differ by at most the longest step', async () => {
   const durations = fc.array(fc.integer({ min: 0, max: 1500 }));
-  fc.assert(
+  await fc.assert(
     fc.property(durations, fc.integer({ min: 1, max: 8 }), (seconds, count) => {
       const steps = stepsOf(seconds);
       const shards = Array.from({ length: count }, (_, at) => shardOf(steps, `${at + 1}/${count}`));

@@ -9,8 +9,8 @@ const sampleValues = (random: SeededRandom): unknown[] => [
   random.fork().next(),
 ];
 
-test('the same seed gives the same values, and a different seed gives different ones', () => {
-  fc.assert(
+test('the same seed gives the same values, and a different seed gives different ones', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (seed) => {
       expect(sampleValues(new SeededRandom(seed))).toEqual(sampleValues(new SeededRandom(seed)));
       expect(sampleValues(new SeededRandom(seed))).not.toEqual(

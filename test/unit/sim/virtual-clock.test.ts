@@ -4,8 +4,8 @@ import { sleep } from '../../../src/base/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 describe('the virtual clock', () => {
-  test('the virtual clock fires timers in order of due time, and ties in order of creation', () => {
-    fc.assert(
+  test('the virtual clock fires timers in order of due time, and ties in order of creation', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(50), { maxLength: 60 }), (delays) => {
         const clock = new VirtualClock();
         const fired: { delay: number; index: number; at: number }[] = [];

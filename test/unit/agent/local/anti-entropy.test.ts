@@ -960,7 +960,7 @@ describe('anti-entropy', () => {
       );
       const outcome = fc.constantFrom('served', 'served', 'slow', 'refused', 'lost');
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(step, { maxLength: 30 }),
           fc.array(outcome, { maxLength: 40 }),
           async (steps, outcomes) => {

@@ -243,13 +243,13 @@ describe('compileFilter', () => {
     expect(compileFilter(expression, nodeServiceFilterFields)({ Port: 999 })).toBe(true);
   });
 
-  test('any input either compiles or throws a FilterError', { tags: 'ci' }, () => {
+  test('any input either compiles or throws a FilterError', { tags: 'ci' }, async () => {
     const word = fc.constantFrom(
       ...'Node Meta .a ["a"] == != not and or in is empty matches contains ( ) "x" `y` -1 1.5 " \\ [ x'.split(' '),
       ' ',
       '  ',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 20 }), (words) => {
         try {
           compileFilter(words.join(''), nodeFilterFields)({ Node: 'x' });

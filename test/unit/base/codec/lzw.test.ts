@@ -34,13 +34,13 @@ describe('recorded streams', () => {
   );
 });
 
-test('compressed data round-trips', () => {
+test('compressed data round-trips', async () => {
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 20_000 }),
     fc.array(fc.constantFrom(1, 2, 3), { maxLength: 20_000 }).map((list) => Uint8Array.from(list)),
     fc.nat(30_000).map((length) => new Uint8Array(length).fill(7)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, fc.boolean(), (plain, leadingClear) => {
       const back = decodeLzw(encodeLzw(plain, { leadingClear }), plain.length);
       expect(Buffer.compare(back, plain)).toBe(0);
@@ -88,8 +88,8 @@ describe('invalid streams', () => {
     );
   });
 
-  test('random bytes either decode within the limit or throw an LzwError', () => {
-    fc.assert(
+  test('random bytes either decode within the limit or throw an LzwError', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         try {
           expect(decodeLzw(bytes, 5_000).length).toBeLessThanOrEqual(5_000);

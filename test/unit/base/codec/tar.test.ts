@@ -17,9 +17,9 @@ function read(archive: Uint8Array, chunkBytes = archive.length || 1): { name: st
 
 const file = (name: string, text: string): TarFile => ({ name, content: Buffer.from(text, 'latin1'), mtime: 1e9 });
 
-test('an archive round-trips in chunks of any size', () => {
+test('an archive round-trips in chunks of any size', async () => {
   const names = stringMatching(/^[a-z][a-z0-9./-]{0,40}$/);
-  assert(
+  await assert(
     property(array(tuple(names, string({ maxLength: 2000 }))), integer({ min: 1, max: 1500 }), (all, n) => {
       const files = all.map(([name, text]) => ({ name, content: Buffer.from(text, 'utf8').toString('latin1') }));
       const archive = writeTar(files.map(({ name, content }) => file(name, content)));

@@ -49,9 +49,9 @@ describe('decoding', () => {
   });
 });
 
-test('a user event round-trips', () => {
+test('a user event round-trips', async () => {
   const filter = string({ unit: 'grapheme', maxLength: 300 });
-  assert(
+  await assert(
     property(
       record({
         ID: uuid(),

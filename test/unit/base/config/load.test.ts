@@ -514,7 +514,7 @@ describe('merging', () => {
     expect(config).toMatchObject({ nodeName: 'box', log: { level: 'WARN' }, ports: { http: 80 } });
   });
 
-  test('a random configuration either loads or fails with a ConfigError', { tags: 'ci' }, () => {
+  test('a random configuration either loads or fails with a ConfigError', { tags: 'ci' }, async () => {
     const key = fc.constantFrom('ports', 'http', 'service', 'check', 'retry_join', 'node_meta', 'acl', 'tokens', 'x');
     const value = fc.letrec<{ tree: unknown }>((tie) => ({
       tree: fc.oneof(
@@ -524,7 +524,7 @@ describe('merging', () => {
         fc.dictionary(key, tie('tree')),
       ),
     })).tree;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(key, value), (settings) => {
         try {
           devJson(settings);

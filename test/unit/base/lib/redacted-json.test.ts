@@ -105,8 +105,8 @@ function expectSameStructure(actual: unknown, tree: Tree): void {
   for (const [name, value] of Object.entries(tree)) expectSameStructure(fields[name], value);
 }
 
-test('redacted JSON keeps its structure at every level of nesting, and has no secret', () => {
-  fc.assert(
+test('redacted JSON keeps its structure at every level of nesting, and has no secret', async () => {
+  await fc.assert(
     fc.property(document, fc.constantFrom(0, 2), (tree, indent) => {
       const redacted = redactPublishedText(serialize(tree, indent));
       expect(redacted).not.toContain(secret);

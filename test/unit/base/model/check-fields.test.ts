@@ -39,8 +39,8 @@ async function store(definition: CheckDefinition): Promise<{ file: string; resto
   return { file: [...files.files.values()][0]!, restored: (await persistence.checks())[0]?.definition };
 }
 
-test('a check in a configuration file is loaded with all its fields', () => {
-  fc.assert(
+test('a check in a configuration file is loaded with all its fields', async () => {
+  await fc.assert(
     fc.property(checksWithout('tcpFailOnClose', 'mayResolveToLoopback'), (definition) => {
       const keys = checkFields.map(([name, { key, type }]) => {
         const value = definition[name];
@@ -57,8 +57,8 @@ test('a check in a configuration file is loaded with all its fields', () => {
   );
 });
 
-test('the HTTP API decodes the checks that the API client sends', () => {
-  fc.assert(
+test('the HTTP API decodes the checks that the API client sends', async () => {
+  await fc.assert(
     fc.property(checksWithout('tcpFailOnClose', 'mayResolveToLoopback', 'serviceId', 'token'), (definition) => {
       const body = Buffer.from(serviceRegistrationBody({ name: 'web', checks: [definition] }));
       expect(decodeBody(body, serviceDefinitionBody).checks).toEqual([definition]);
@@ -73,7 +73,7 @@ test('a request body cannot set an internal field', () => {
 
 test('a stored check is restored with all its fields', async () => {
   await fc.assert(
-    fc.asyncProperty(checksWithout('serviceId', 'token'), async (definition) => {
+    fc.property(checksWithout('serviceId', 'token'), async (definition) => {
       expect((await store(definition)).restored).toEqual(definition);
     }),
   );

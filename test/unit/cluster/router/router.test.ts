@@ -310,12 +310,12 @@ describe('periodic rebalancing', () => {
   );
 });
 
-test('the server list contains each current server once after any sequence of operations', () => {
+test('the server list contains each current server once after any sequence of operations', async () => {
   const step = fc.record({
     act: fc.constantFrom('add', 'remove', 'failed', 'shuffle'),
     who: fc.integer({ max: 6, min: 1 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const { health } = setUp({}).router;
       const model = new Set<string>();

@@ -476,7 +476,7 @@ const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 150);
 
 test('a server serves the next client after a connection has sent corrupted input', { tags: 'ci' }, async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom('00', '04'),
       fc.array(fc.tuple(fc.nat(120), fc.nat(255)), { maxLength: 5 }),
       fc.integer({ min: 1, max: 50 }),
@@ -506,7 +506,7 @@ test('a server serves the next client after a connection has sent corrupted inpu
 
 test('a client survives corrupted responses, and every call terminates', { tags: 'ci' }, async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 }),
       fc.nat(70),
       fc.integer({ min: 1, max: 50 }),

@@ -382,8 +382,8 @@ describe('sessions recorded from a Consul server', () => {
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 300);
 
 describe('with arbitrary input', () => {
-  test('the data received on each stream does not depend on chunk boundaries', { tags: 'ci' }, () => {
-    fc.assert(
+  test('the data received on each stream does not depend on chunk boundaries', { tags: 'ci' }, async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(3), fc.uint8Array({ minLength: 1, maxLength: 5000 })), { maxLength: 12 }),
         fc.integer({ min: 1, max: 40 }),
@@ -410,7 +410,7 @@ describe('with arbitrary input', () => {
   test(
     'random frames cause no exception, and leave no streams or timers once the session has closed',
     { tags: 'ci' },
-    () => {
+    async () => {
       const valid = fc.tuple(
         fc.constantFrom(0, 1, 2, 3),
         fc.nat(15),
@@ -418,7 +418,7 @@ describe('with arbitrary input', () => {
         fc.oneof(fc.nat(40), fc.nat(300_000), fc.constant(0xffff_ffff)),
         fc.uint8Array({ maxLength: 60 }),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(valid, { maxLength: 40 }),
           fc.integer({ min: 1, max: 64 }),

@@ -4,11 +4,11 @@ import {
   type Arbitrary,
   array,
   assert as assertProperty,
-  asyncProperty,
   constant,
   constantFrom,
   integer,
   oneof,
+  property,
   record,
 } from 'fast-check';
 import { expect, test } from 'vitest';
@@ -138,37 +138,34 @@ class Watcher {
 
 test('watchers miss no change and return only when their index has increased', { tags: 'ci' }, async () => {
   await assertProperty(
-    asyncProperty(
-      array(array(write, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 }),
-      async (batches) => {
-        const single = singleServer();
-        await single.server.start();
-        const watchers = Object.entries(queries).map(([name, query]) => new Watcher(name, query));
-        const failures: unknown[] = [];
-        const runs = watchers.map((watcher) => watcher.run(single).catch((error: unknown) => failures.push(error)));
+    property(array(array(write, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 }), async (batches) => {
+      const single = singleServer();
+      await single.server.start();
+      const watchers = Object.entries(queries).map(([name, query]) => new Watcher(name, query));
+      const failures: unknown[] = [];
+      const runs = watchers.map((watcher) => watcher.run(single).catch((error: unknown) => failures.push(error)));
+      await settle();
+      for (const batch of batches) {
+        const before = watchers.map(({ reply, returns }) => ({ index: reply!.Index, returns }));
+        await Promise.all(batch.map((each) => send(single, each)));
         await settle();
-        for (const batch of batches) {
-          const before = watchers.map(({ reply, returns }) => ({ index: reply!.Index, returns }));
-          await Promise.all(batch.map((each) => send(single, each)));
-          await settle();
-          for (const [at, watcher] of watchers.entries()) {
-            const { index, returns } = before[at]!;
-            const now = await queries[watcher.name]!(single, 0);
-            const description = `${watcher.name} after ${JSON.stringify(batch)}`;
-            expect(comparableText(watcher.reply!), description).toBe(comparableText(now));
-            expect(now.Index, `${description}: the index decreased`).toBeGreaterThanOrEqual(index);
-            // A watcher returns at most once per write, and never if the index is unchanged.
-            expect(watcher.returns - returns, `${description}: returns`).toBeLessThanOrEqual(
-              now.Index > index ? batch.length : 0,
-            );
-          }
+        for (const [at, watcher] of watchers.entries()) {
+          const { index, returns } = before[at]!;
+          const now = await queries[watcher.name]!(single, 0);
+          const description = `${watcher.name} after ${JSON.stringify(batch)}`;
+          expect(comparableText(watcher.reply!), description).toBe(comparableText(now));
+          expect(now.Index, `${description}: the index decreased`).toBeGreaterThanOrEqual(index);
+          // A watcher returns at most once per write, and never if the index is unchanged.
+          expect(watcher.returns - returns, `${description}: returns`).toBeLessThanOrEqual(
+            now.Index > index ? batch.length : 0,
+          );
         }
-        for (const watcher of watchers) watcher.end();
-        single.server.stop();
-        await Promise.all(runs);
-        expect(failures).toEqual([]);
-      },
-    ),
+      }
+      for (const watcher of watchers) watcher.end();
+      single.server.stop();
+      await Promise.all(runs);
+      expect(failures).toEqual([]);
+    }),
     { numRuns: sizeOf({ quick: 25, soak: 200 }) },
   );
 });

@@ -133,8 +133,8 @@ describe('snapshots', () => {
 describe('unusual names', () => {
   const name = fc.string({ unit: fc.constantFrom('\0', '\x01', '\x02', 'a', '\uffff'), maxLength: 3 });
 
-  test('a prefix scan by the first part of a two-part key returns the matching keys in order, even with control characters', () => {
-    fc.assert(
+  test('a prefix scan by the first part of a two-part key returns the matching keys in order, even with control characters', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(name, name), { selector: (pair) => JSON.stringify(pair) }), (pairs) => {
         const map = new OrderedMap<readonly [string, string]>();
         for (const pair of pairs) map.set(joinKey(...pair), pair);

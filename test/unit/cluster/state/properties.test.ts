@@ -226,8 +226,8 @@ function textOf(result: unknown): string {
 test(
   'results match a simple model, watchers get no missed or spurious notifications, and indexes do not decrease',
   { tags: 'ci' },
-  () => {
-    assert(
+  async () => {
+    await assert(
       property(array(opArbitrary, { minLength: 1, maxLength: 40 }), (ops) => {
         const store = new StateStore();
         // Skip index 1, which is the index of an empty result and never that of a real command.

@@ -414,8 +414,8 @@ function txnOpOf(op: Op): TxnOp | undefined {
 test(
   'random lock and session commands match a simple model: no lock outlives its session, and a failed command changes nothing',
   { tags: 'ci' },
-  () => {
-    assert(
+  async () => {
+    await assert(
       property(array(simpleOp, { minLength: 1, maxLength: 60 }), (ops) => {
         const state = new StateStore();
         const alive = new Set<string>();
@@ -440,9 +440,9 @@ test(
   },
 );
 
-test('a transaction has the same effect as its operations in sequence, or no effect', { tags: 'ci' }, () => {
+test('a transaction has the same effect as its operations in sequence, or no effect', { tags: 'ci' }, async () => {
   const groups = array(array(simpleOp, { minLength: 1, maxLength: 5 }), { minLength: 1, maxLength: 12 });
-  assert(
+  await assert(
     property(groups, (txns) => {
       const state = new StateStore();
       let model: Model = { nodes: new Map(), sessions: new Map(), kv: new Map() };

@@ -134,7 +134,7 @@ describe('encoding', () => {
     }
   });
 
-  test('any message round-trips through an independent decoder', { tags: 'ci' }, () => {
+  test('any message round-trips through an independent decoder', { tags: 'ci' }, async () => {
     const text = fc
       .array(fc.stringMatching(/^[a-zA-Z0-9-]{1,12}$/), { minLength: 1, maxLength: 5 })
       .map((labels) => labels.join('.'));
@@ -158,7 +158,7 @@ describe('encoding', () => {
       }),
     );
     const section = fc.array(record, { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, section, section, section, fc.boolean(), (queried, answer, authority, additional, compress) => {
         const written = (all: readonly (readonly [ResourceRecord, Answer])[]): ResourceRecord[] => all.map(([r]) => r);
         const sections = { answer: written(answer), authority: written(authority), additional: written(additional) };

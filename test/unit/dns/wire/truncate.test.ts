@@ -129,8 +129,8 @@ describe('limits', () => {
     expect(sections.additional).toHaveLength(1);
   });
 
-  test('a response that fits is unchanged, and a truncated response fits', () => {
-    fc.assert(
+  test('a response that fits is unchanged, and a truncated response fits', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(60),
         fc.boolean(),

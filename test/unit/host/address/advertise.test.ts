@@ -313,9 +313,9 @@ describe('address source priority', () => {
     ]);
   });
 
-  test('exactly one source is chosen for any combination of probe results', () => {
+  test('exactly one source is chosen for any combination of probe results', async () => {
     const some = fc.constantFrom('10.6.6.6', '127.0.0.1', '0.0.0.0', '169.254.1.1', 'text', '2001:db8::1');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(host, bridge, hostNetwork, publishedBridge), some, some, (base, file, cloud) => {
         const facts = { ...base, ecsFile: ecsFile(file, []), cloud: ec2(cloud) };
         const decision = reportAdvertise(decideAdvertise(facts, settings));

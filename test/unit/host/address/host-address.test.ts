@@ -230,7 +230,7 @@ describe('the host address', () => {
     expect(missing!.hint).toContain('-advertise');
   });
 
-  test("the host address is never an address of the agent's own container", () => {
+  test("the host address is never an address of the agent's own container", async () => {
     const containerAddress = '172.17.0.2';
     const some = fc.constantFrom(containerAddress, '10.6.6.6', '127.0.0.1', '0.0.0.0');
     const environments = fc.constantFrom(
@@ -239,7 +239,7 @@ describe('the host address', () => {
       onNetwork('macvlan', '192.168.1.1'),
       onNetwork('overlay', ''),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(environments, some, some, (facts, advertiseAddr, bindAddr) => {
         const { ipv4, missing } = decideHostAddress(facts, { ...open, advertiseAddr, bindAddr });
         expect(ipv4).not.toBe(containerAddress);

@@ -42,8 +42,8 @@ describe('the size limit of check output', () => {
   });
 });
 
-test('a tail buffer holds the last bytes of its input, regardless of chunk boundaries', () => {
-  fc.assert(
+test('a tail buffer holds the last bytes of its input, regardless of chunk boundaries', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 20 })), fc.integer({ min: 0, max: 30 }), (chunks, bytesMax) => {
       const tail = new TailBuffer(bytesMax);
       for (const [index, chunk] of chunks.entries()) {

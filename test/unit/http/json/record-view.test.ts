@@ -34,7 +34,7 @@ const layouts = [{ pretty: false }, { pretty: true }] as const;
 describe.each(layouts)('record encoders with the layout %j', (layout) => {
   test('records are encoded as an object with sorted keys', async () => {
     await fc.assert(
-      fc.asyncProperty(rows, async (record) => {
+      fc.property(rows, async (record) => {
         const map = new Map(Object.entries(record).toSorted(([a], [b]) => (a < b ? -1 : 1)));
         const expected = encodeGoJson(new Map([...map].map(([id, row]) => [id, view(row)])), layout);
         expect(await textOf(new MapEncoder(view).body(map, { ...layout, clock }))).toBe(expected);
@@ -44,7 +44,7 @@ describe.each(layouts)('record encoders with the layout %j', (layout) => {
 
   test('a list is encoded as an array', async () => {
     await fc.assert(
-      fc.asyncProperty(rows, async (record) => {
+      fc.property(rows, async (record) => {
         const list = Object.values(record);
         expect(await textOf(new ListEncoder(view).body(list, { ...layout, clock }))).toBe(
           encodeGoJson(list.map(view), layout),

@@ -6,11 +6,11 @@ const line = (timeNano: string, name = 'web'): string =>
   `{"status":"start","id":"abc","Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{"name":${JSON.stringify(name)}}},"scope":"local","time":1795168321,"timeNano":${timeNano}}`;
 
 describe('the event stream', () => {
-  test('the event stream yields the same events regardless of chunk boundaries', () => {
+  test('the event stream yields the same events regardless of chunk boundaries', async () => {
     const nanos = ['1795168321901857300', '1795168321901857301', '1795168321674844123'];
     // A chunk boundary can split a multi-byte character in a label.
     const all = Buffer.from(nanos.map((nano) => `${line(nano, 'wéb ☃')}\n`).join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(all.length)), (cuts) => {
         const lines = new EventStreamParser();
         const bounds = [0, ...cuts.toSorted((a, b) => a - b), all.length];

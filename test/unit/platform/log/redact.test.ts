@@ -130,7 +130,7 @@ test.each(['exec: "', 'exec: "a b": stat ', '\\"', 'executable file `', ': ', '/
 test(
   'a line is still written to every output, whatever quotes, escapes and secret markers its text contains',
   { tags: 'ci' },
-  () => {
+  async () => {
     const word = constantFrom(
       'token=',
       'secret_key="',
@@ -148,7 +148,7 @@ test(
       '-token ',
     );
     const text = array(word, { maxLength: 12 }).map((words) => words.join(''));
-    assert(
+    await assert(
       property(text, text, text, (message, field, secret) => {
         const lines = open([secret.padEnd(8, 'n')]).write(message, { field });
         expect(lines).toContain('agent');

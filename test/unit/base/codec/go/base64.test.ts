@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest';
 import { decodeGoBase64 } from '../../../../../src/base/codec/index.ts';
 
 describe('base64', () => {
-  test('base64 round-trips any bytes, with line breaks at any position', () => {
-    assert(
+  test('base64 round-trips any bytes, with line breaks at any position', async () => {
+    await assert(
       property(uint8Array(), nat(), (bytes, cut) => {
         const text = Buffer.from(bytes).toString('base64');
         const at = cut % (text.length + 1);

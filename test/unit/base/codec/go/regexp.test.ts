@@ -122,32 +122,40 @@ describe('compileGoRegexp', () => {
     expect(compileGoRegexp('^(a+)+$')(`${'a'.repeat(5000)}b`)).toBe(false);
   });
 
-  test('compileGoRegexp agrees with JavaScript regular expressions on their common syntax', { tags: 'ci' }, () => {
-    const pattern = fc.letrec<{ tree: string }>((tie) => ({
-      tree: fc.oneof(
-        { maxDepth: 4 },
-        fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', String.raw`\w`, '^', '$', ''),
-        fc.tuple(tie('tree'), tie('tree')).map(([a, b]) => a + b),
-        fc.tuple(tie('tree'), tie('tree')).map(([a, b]) => `(?:${a}|${b})`),
-        fc.tuple(tie('tree'), fc.constantFrom('*', '+', '?', '{1,2}')).map(([a, r]) => `(?:${a})${r}`),
-      ),
-    })).tree;
-    fc.assert(
-      fc.property(pattern, fc.string({ unit: fc.constantFrom('a', 'b', '-', ' '), maxLength: 8 }), (pattern, text) => {
-        expect(compileGoRegexp(pattern)(text)).toBe(new RegExp(pattern).test(text));
-        // This DFA runs out of memory during some matches.
-        expect(withDfa(pattern, 3000)(text)).toBe(new RegExp(pattern).test(text));
-      }),
-      { numRuns: 500 },
-    );
-  });
+  test(
+    'compileGoRegexp agrees with JavaScript regular expressions on their common syntax',
+    { tags: 'ci' },
+    async () => {
+      const pattern = fc.letrec<{ tree: string }>((tie) => ({
+        tree: fc.oneof(
+          { maxDepth: 4 },
+          fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', String.raw`\w`, '^', '$', ''),
+          fc.tuple(tie('tree'), tie('tree')).map(([a, b]) => a + b),
+          fc.tuple(tie('tree'), tie('tree')).map(([a, b]) => `(?:${a}|${b})`),
+          fc.tuple(tie('tree'), fc.constantFrom('*', '+', '?', '{1,2}')).map(([a, r]) => `(?:${a})${r}`),
+        ),
+      })).tree;
+      await fc.assert(
+        fc.property(
+          pattern,
+          fc.string({ unit: fc.constantFrom('a', 'b', '-', ' '), maxLength: 8 }),
+          (pattern, text) => {
+            expect(compileGoRegexp(pattern)(text)).toBe(new RegExp(pattern).test(text));
+            // This DFA runs out of memory during some matches.
+            expect(withDfa(pattern, 3000)(text)).toBe(new RegExp(pattern).test(text));
+          },
+        ),
+        { numRuns: 500 },
+      );
+    },
+  );
 
-  test('any input either compiles or throws a GoRegexpError', { tags: 'ci' }, () => {
+  test('any input either compiles or throws a GoRegexpError', { tags: 'ci' }, async () => {
     const text = fc.string({
       unit: fc.constantFrom(...Array.from(String.raw`ab()[]{}?*+|\^$.-:,01QEpPxi`)),
       maxLength: 24,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (pattern) => {
         try {
           compileGoRegexp(pattern)('ab(01');

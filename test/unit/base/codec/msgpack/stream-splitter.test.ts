@@ -52,10 +52,10 @@ describe('messages recorded from Consul', () => {
 });
 
 describe('a stream', () => {
-  test('the stream returns each complete value once, regardless of chunk boundaries', () => {
+  test('the stream returns each complete value once, regardless of chunk boundaries', async () => {
     const values = recorded.slice(0, 60).map(([, bytes]) => bytes);
     const all = Buffer.concat(values);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 }), (sizes) => {
         const stream = new MsgpackStreamSplitter(1_000_000);
         const seen: Uint8Array[] = [];
@@ -148,8 +148,8 @@ describe('arbitrary input', () => {
       }),
   );
 
-  test('the reader, stream and decoder reject random or corrupted input, or agree where its first value ends', () => {
-    fc.assert(
+  test('the reader, stream and decoder reject random or corrupted input, or agree where its first value ends', async () => {
+    await fc.assert(
       fc.property(bytes, (input) => {
         let end: number | undefined;
         const reader = new MsgpackReader(input);
@@ -182,7 +182,7 @@ describe('arbitrary input', () => {
     );
   });
 
-  test('any value round-trips', () => {
+  test('any value round-trips', async () => {
     const { value } = fc.letrec<{ value: MsgpackValue }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },
@@ -195,7 +195,7 @@ describe('arbitrary input', () => {
         fc.dictionary(fc.string(), tie('value'), { maxKeys: 20 }),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(value, (given) => {
         expect(decodeMsgpack(encodeMsgpack(given))).toEqual(given);
       }),

@@ -121,14 +121,14 @@ describe('HCL', () => {
     },
   );
 
-  test('any input either parses or throws an HclError', { tags: 'ci' }, () => {
+  test('any input either parses or throws an HclError', { tags: 'ci' }, async () => {
     const token = fc.constantFrom(
       ...'a b = { } [ ] , . + - "x" " 1 0x 1.5 true <<E <<-E E # // /* */ \\ ${'.split(' '),
       ' ',
       '\n',
       '"x\\',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(token, { maxLength: 25 }), (tokens) => {
         try {
           parseHcl(tokens.join(''));
@@ -140,12 +140,12 @@ describe('HCL', () => {
     );
   });
 
-  test('generated HCL round-trips', () => {
+  test('generated HCL round-trips', async () => {
     const scalar = fc.oneof(fc.string(), fc.boolean(), fc.integer());
     const value = fc.oneof(scalar, fc.array(scalar));
     const document = fc.dictionary(fc.string({ unit: fc.constantFrom('a', 'b', '_'), minLength: 1 }), value);
     const quote = (text: unknown): string => JSON.stringify(text).replaceAll('$', String.raw`\u0024`);
-    fc.assert(
+    await fc.assert(
       fc.property(document, (object) => {
         const text = Object.entries(object)
           .map(([key, v]) => `${key} = ${quote(v)}`)

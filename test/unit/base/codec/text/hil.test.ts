@@ -45,8 +45,8 @@ describe('compileHil', () => {
     expect(() => compileHil(text)(scope)).toThrow(new HilError(message));
   });
 
-  test('text without an interpolation is unchanged', () => {
-    fc.assert(
+  test('text without an interpolation is unchanged', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         fc.pre(!text.includes('${'));
         expect(compileHil(text)(scope)).toBe(text);
@@ -54,8 +54,8 @@ describe('compileHil', () => {
     );
   });
 
-  test('an escaped interpolation marker is rendered literally', () => {
-    fc.assert(
+  test('an escaped interpolation marker is rendered literally', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         const marked = text.split('$').join('${');
         expect(compileHil(marked.split('${').join('$${'))(scope)).toBe(marked);
@@ -63,8 +63,8 @@ describe('compileHil', () => {
     );
   });
 
-  test('any input either renders or throws a HilError', () => {
-    fc.assert(
+  test('any input either renders or throws a HilError', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom('$', '{', '}', '"', 'n', '(', ')', '1', '+', ' ') }), (text) => {
         try {
           expect(typeof compileHil(text)(scope)).toBe('string');

@@ -7,8 +7,8 @@ const plain = (value: unknown): unknown =>
   JSON.parse(JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? Number(field) : field)));
 
 describe('parsing a request', () => {
-  test('the request parser agrees with JSON.parse on every JSON text', () => {
-    check(
+  test('the request parser agrees with JSON.parse on every JSON text', async () => {
+    await check(
       property(json(), (text) => {
         expect(plain(parseGoJson(text))).toEqual(plain(JSON.parse(text)));
       }),
@@ -99,8 +99,8 @@ describe('parsing a request', () => {
 });
 
 describe('parsing a file', () => {
-  test('the file parser agrees with JSON.parse on any JSON text without duplicate keys', () => {
-    check(
+  test('the file parser agrees with JSON.parse on any JSON text without duplicate keys', async () => {
+    await check(
       property(jsonValue(), (value) => {
         const text = JSON.stringify(value);
         expect(plain(parseJsonFile(text))).toEqual(plain(JSON.parse(text)));
@@ -154,8 +154,8 @@ describe('encoding', () => {
     expect(encodeGoJson(true, { pretty: true })).toBe('true\n');
   });
 
-  test('encoded values round-trip', () => {
-    check(
+  test('encoded values round-trip', async () => {
+    await check(
       property(jsonValue(), boolean(), (value, pretty) => {
         const text = encodeGoJson(value, { pretty });
         expect(encodeGoJson(parseGoJson(text), { pretty })).toBe(text);

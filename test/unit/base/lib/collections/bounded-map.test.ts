@@ -48,9 +48,9 @@ test('sweeping once per insertion removes obsolete entries as fast as they are i
   expect(map.values().filter((isObsolete) => !isObsolete)).toHaveLength(50);
 });
 
-test('any sequence of changes gives the same entries and evictions as a list', { tags: 'ci' }, () => {
+test('any sequence of changes gives the same entries and evictions as a list', { tags: 'ci' }, async () => {
   const change = record({ key: constantFrom('a', 'b', 'c', 'd', 'e', 'f'), bytes: nat(10), deletes: boolean() });
-  assert(
+  await assert(
     property(array(change, { size: 'medium' }), (changes) => {
       const { map, evicted } = mapOf({ entriesMax: 3, bytesMax: 12 });
       let list: typeof changes = [];

@@ -3,13 +3,13 @@ import { describe, expect, test } from 'vitest';
 import { ByteQueue, PeerMemoryBudget } from '../../../../../src/base/lib/index.ts';
 
 describe('a byte queue', () => {
-  test('a byte queue returns the pushed bytes in order, for any chunk sizes', { tags: 'ci' }, () => {
+  test('a byte queue returns the pushed bytes in order, for any chunk sizes', { tags: 'ci' }, async () => {
     const chunkSize = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 4_000, max: 5_000 }));
     const step = fc.oneof(
       chunkSize.map((bytes) => ({ push: bytes })),
       fc.constant('shift' as const),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new ByteQueue();
         const sent: number[] = [];

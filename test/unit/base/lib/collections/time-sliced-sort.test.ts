@@ -2,9 +2,9 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sortSliced } from '../../../../../src/base/lib/index.ts';
 
-test('the time-sliced sort is stable and matches toSorted', () => {
+test('the time-sliced sort is stable and matches toSorted', async () => {
   const items = fc.array(fc.nat(50), { maxLength: 3000, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(items, (values) => {
       const rows = values.map((value, at) => ({ value, at }));
       const byValue = (a: { value: number }, b: { value: number }): number => a.value - b.value;

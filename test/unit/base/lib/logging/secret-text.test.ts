@@ -83,8 +83,8 @@ test.each(textsWithSecret)('the secret of %s is hidden as text and in JSON', (te
   expect(JSON.parse(redactPublishedText(JSON.stringify([text])))).toEqual([expect.not.stringContaining('s3cret')]);
 });
 
-test('generated texts lose every secret', { tags: 'ci' }, () => {
-  fc.assert(
+test('generated texts lose every secret', { tags: 'ci' }, async () => {
+  await fc.assert(
     fc.property(generatedText, ({ text, secrets }) => {
       const redacted = redactPublishedText(text);
       expect(secrets.filter((secret) => redacted.includes(secret))).toEqual([]);
@@ -93,10 +93,10 @@ test('generated texts lose every secret', { tags: 'ci' }, () => {
   );
 });
 
-test('generated texts keep their states and counts', { tags: 'ci' }, () => {
+test('generated texts keep their states and counts', { tags: 'ci' }, async () => {
   // A value may contain a backslash, so it also covers what follows an escaped line break or `\u0022`.
   const withClearEnds = generatedText.filter(({ text }) => !/[\w=]\\+(?:[nr]|u0022)|"\\+[nr]\w/.test(text));
-  fc.assert(
+  await fc.assert(
     fc.property(withClearEnds, ({ text, states }) => {
       const redacted = redactPublishedText(text);
       expect(states.filter((state) => !redacted.includes(state))).toEqual([]);

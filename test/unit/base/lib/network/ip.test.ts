@@ -67,18 +67,20 @@ describe('parsing and formatting', () => {
     expect(formatIpBytes(bytes)).toBe('10.77.0.1');
   });
 
-  test('ipFamily agrees with net.isIP on text without leading zeros in IPv4 parts', () => {
+  test('ipFamily agrees with net.isIP on text without leading zeros in IPv4 parts', async () => {
     const fragments = string({ unit: constantFrom(...'0123456789abcdef:.'.split('')), maxLength: 20 });
     const texts = oneof(ipV4(), ipV6(), fragments).filter((text) => !/\b0\d\.|\.0\d/.test(text));
-    assert(
+    await assert(
       property(texts, (text) => ipFamily(text) === isIP(text)),
       { numRuns: 2000 },
     );
   });
 
-  test('IPv6 addresses are formatted as in URLs', () => {
+  test('IPv6 addresses are formatted as in URLs', async () => {
     const addresses = ipV6().filter((text) => parseIp(text)!.family === 6);
-    assert(property(addresses, (text) => `[${formatIp(parseIp(text)!)}]` === new URL(`http://[${text}]`).hostname));
+    await assert(
+      property(addresses, (text) => `[${formatIp(parseIp(text)!)}]` === new URL(`http://[${text}]`).hostname),
+    );
   });
 
   test('the IPv4 peer of a dual-stack socket is reported as IPv4', () => {

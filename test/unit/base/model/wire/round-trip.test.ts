@@ -58,8 +58,8 @@ describe('every shape', () => {
   test(
     'messages with missing and reordered fields decode to values that survive an encoding round trip',
     { tags: 'ci' },
-    () => {
-      assert(
+    async () => {
+      await assert(
         property(constantFrom(...messages), array(boolean(), { minLength: 1, maxLength: 40 }), (message, choices) => {
           let at = 0;
           const keep = (): boolean => choices[at++ % choices.length]!;

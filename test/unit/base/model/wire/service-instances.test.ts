@@ -25,7 +25,7 @@ test('instances share equal tags and metadata, default weights and empty setting
   expect(second.Checks[0]!.Definition).toBe(first.Checks[0]!.Definition);
 });
 
-test('instances with similar values keep their own values', () => {
+test('instances with similar values keep their own values', async () => {
   const word = constantFrom('a', 'b');
   const tags = option(array(word, { maxLength: 2 }));
   const service = record({
@@ -39,7 +39,7 @@ test('instances with similar values keep their own values', () => {
     })),
   });
   const instance = record({ service, tags }).map((fields) => instanceOf(fields.service, fields.tags));
-  assert(
+  await assert(
     property(array(instance), (instances) => {
       expect(decoded(instances)).toEqual(instances);
     }),

@@ -130,8 +130,8 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(3);
   });
 
-  test('the broadcast queue sends each message up to its transmit limit and respects the size limit', () => {
-    fc.assert(
+  test('the broadcast queue sends each message up to its transmit limit and respects the size limit', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 40 }),
         fc.integer({ min: 62, max: 200 }),

@@ -77,7 +77,7 @@ describe('a coordinate', () => {
     expect(client.resets).toBe(1);
   });
 
-  test('a coordinate stays valid for arbitrary updates', { tags: 'ci' }, () => {
+  test('a coordinate stays valid for arbitrary updates', { tags: 'ci' }, async () => {
     const double = fc.double({ min: -1e6, max: 1e6, noNaN: true });
     const coordinate = fc.record({
       Vec: fc.array(double, { minLength: 8, maxLength: 8 }),
@@ -86,7 +86,7 @@ describe('a coordinate', () => {
       Height: fc.double({ min: 1e-5, max: 10, noNaN: true }),
     });
     const update = fc.tuple(fc.constantFrom('a', 'b'), coordinate, fc.double({ min: 0, max: 10, noNaN: true }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(update, { maxLength: 30 }), (updates) => {
         const client = new CoordinateClient(new SeededRandom(7));
         for (const [node, other, seconds] of updates) client.update(node, other, seconds);

@@ -42,9 +42,9 @@ describe('the buffer of recent messages', () => {
     expect(recent.slots[5]!.messages.length).toBe(256);
   });
 
-  test('the buffer accepts no duplicate in any message order, unless the slot of the message was overwritten', () => {
+  test('the buffer accepts no duplicate in any message order, unless the slot of the message was overwritten', async () => {
     const message = fc.tuple(fc.integer({ min: 1, max: 2000 }), fc.constantFrom('a', 'b'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 300 }), (messages) => {
         const recent = ring();
         const delivered = new Set<string>();

@@ -268,7 +268,7 @@ describe('preallocated space', () => {
 describe('after a crash', () => {
   test('acknowledged entries survive, and later entries are either complete or absent', { tags: 'ci' }, async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 0, max: 1e6 }),
         fc.array(fc.integer({ min: 1, max: 2000 })),
         fc.constantFrom(512, 16_384),

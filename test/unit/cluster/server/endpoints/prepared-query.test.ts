@@ -197,11 +197,11 @@ test('a query processes many instances in time slices', { tags: 'ci' }, async ()
   expect(clock.yields - before).toBeGreaterThan(3);
 });
 
-test('sorting is stable, with the nearest nodes first and unknown distances last', () => {
+test('sorting is stable, with the nearest nodes first and unknown distances last', async () => {
   const row = fc.record({ node: fc.constantFrom('a', 'b', 'c', 'd'), id: fc.nat() });
-  const places = fc.dictionary(fc.constantFrom('a', 'b', 'c'), fc.nat(3));
+  const places = fc.dictionary<string, number>(fc.constantFrom('a', 'b', 'c'), fc.nat(3));
   const near = { clock: new VirtualClock(), datacenter: 'dc1' };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row), places, (rows, known) => {
       const distancesFrom = () => (node: string) => known[node];
       const sorted = sortNear({ ...near, distancesFrom }, rows, ({ node }) => node, { Datacenter: 'dc1', Node: 'x' });

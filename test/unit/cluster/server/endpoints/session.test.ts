@@ -1,5 +1,5 @@
 // Tests `Session.*`, the leader's session timers and lock delays.
-import { array, asyncProperty, assert, constant, constantFrom, integer, oneof, record } from 'fast-check';
+import { array, assert, constant, constantFrom, integer, oneof, property, record } from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type SessionRequest } from '../../../../../src/base/model/index.ts';
 import { type Consensus, MemoryLog } from '../../../../../src/cluster/server/index.ts';
@@ -210,7 +210,7 @@ describe('the lock delay', () => {
         record({ op: constant('wait' as const), seconds: integer({ min: 0, max: 40 }) }),
       );
       await assert(
-        asyncProperty(array(op, { minLength: 5, maxLength: 40 }), async (ops) => {
+        property(array(op, { minLength: 5, maxLength: 40 }), async (ops) => {
           const own = singleServer();
           await own.server.start();
           const alive: { readonly id: string; readonly delayMs: number }[] = [];

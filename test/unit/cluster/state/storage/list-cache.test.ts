@@ -37,8 +37,8 @@ describe.each([10, longListMin, 2 * longListMin])('a list of %i rows', (count) =
   test(
     'the cached list equals the values of its map, and stays the same array until the map changes',
     { tags: 'ci' },
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(fc.array(changes, { maxLength: 5 }), (rounds) => {
           const { map, listing, put } = createCache(count);
           for (const round of rounds) {
@@ -126,8 +126,8 @@ test('a custom prebuild callback prepares each large row in steps before the lis
   }
 });
 
-test('a list that is built in steps includes the changes made between the steps', { tags: 'ci' }, () => {
-  fc.assert(
+test('a list that is built in steps includes the changes made between the steps', { tags: 'ci' }, async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(2 * longListMin), changes), { maxLength: 5 }),
       fc.boolean(),

@@ -18,9 +18,9 @@ function expectEqual(map: OrderedMap<number>, model: Map<string, number>): void 
 test(
   'OrderedMap behaves as a sorted map with zero, one or more keys, and its clones are independent',
   { tags: 'ci' },
-  () => {
+  async () => {
     const step = fc.tuple(fc.constantFrom('set', 'delete', 'range'), fc.constantFrom(...keys));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const map = new OrderedMap<number>();
         const model = new Map<string, number>();

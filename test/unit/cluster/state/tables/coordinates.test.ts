@@ -38,8 +38,8 @@ describe('coordinateDistance', () => {
     Height: fc.double({ min: 0, max: 1, noNaN: true }),
   });
 
-  test('coordinateDistance is symmetric and never negative', () => {
-    fc.assert(
+  test('coordinateDistance is symmetric and never negative', async () => {
+    await fc.assert(
       fc.property(coordinate, coordinate, (a, b) => {
         // Skips pairs whose adjusted distance is almost zero. Rounding then decides whether the adjustments are
         // ignored, so the result can depend on the argument order.

@@ -28,7 +28,7 @@ function apply(store: StateStore, requests: readonly IntentionRequest[]): boolea
   return (Errors?.length ?? 0) === 0;
 }
 
-test('the intention list stays sorted through writes, rejections and rollbacks', { tags: 'ci' }, () => {
+test('the intention list stays sorted through writes, rejections and rollbacks', { tags: 'ci' }, async () => {
   const name = fc.constantFrom('*', 'a', 'A', 'a-b', 'ab', 'b');
   const number = fc.nat(7);
   const request = fc.oneof(
@@ -37,7 +37,7 @@ test('the intention list stays sorted through writes, rejections and rollbacks',
   );
   const order = (a = '', b = ''): number => (a < b ? -1 : Number(a > b));
   const endsOf = (one: Partial<Intention>): string => `${one.SourceName}>${one.DestinationName}`.toLowerCase();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(request, { minLength: 1, maxLength: 4 }), { minLength: 20 }), (transactions) => {
       const store = new StateStore();
       let model = new Map<string, Partial<Intention>>();

@@ -74,9 +74,9 @@ describe('lookup', () => {
     expect(resolved(idOf(9))).toBeUndefined();
   });
 
-  test('a lookup finds the template with the longest prefix', () => {
+  test('a lookup finds the template with the longest prefix', async () => {
     const name = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(name, { minLength: 1 }), name, (prefixes, requested) => {
         store = new StateStore();
         for (const [i, Name] of prefixes.entries()) {

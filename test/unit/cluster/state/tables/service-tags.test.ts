@@ -12,14 +12,14 @@ function deregister(store: StateStore, ServiceID: string): void {
 test(
   'the tags of a service are those of its instances in order of first appearance, after any changes',
   { tags: 'ci' },
-  () => {
+  async () => {
     const change = fc.record({
       ID: fc.constantFrom('a', 'b', 'c', 'd'),
       Service: fc.constantFrom('web', 'web', 'Web', 'db', undefined),
       Tags: fc.shuffledSubarray(['x', 'y']),
       isRead: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 20 }), (changes) => {
         const store = new StateStore();
         for (const { ID, Service, Tags, isRead } of changes) {

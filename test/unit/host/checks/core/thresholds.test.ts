@@ -26,9 +26,9 @@ test.each([
   expect(counted(success, failures, results)).toBe(expected);
 });
 
-test('the success and failure thresholds apply only after a check has both succeeded and failed', () => {
+test('the success and failure thresholds apply only after a check has both succeeded and failed', async () => {
   const arbitrary = fc.array(fc.constantFrom('p', 'w', 'c'), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(arbitrary, fc.nat(4), fc.nat(4), (list, success, failures) => {
       const results = list.join('');
       const kind = (letter: string): boolean => letter === 'c';

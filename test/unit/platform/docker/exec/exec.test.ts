@@ -242,7 +242,7 @@ test('the engine is asked to attach both stdout and stderr', async () => {
 test('the output contains stdout and stderr, regardless of chunk boundaries', async () => {
   const all = Buffer.concat([frame(1, 'out '), frame(2, 'err '), frame(1, ''), frame(1, 'x'.repeat(300))]);
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(all.length), { maxLength: 12 }), async (cuts) => {
+    fc.property(fc.array(fc.nat(all.length), { maxLength: 12 }), async (cuts) => {
       inspected = { Running: false, ExitCode: 1, Pid: 5 };
       const before = streams.length;
       const result = exec.run('web', options);

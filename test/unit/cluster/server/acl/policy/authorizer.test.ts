@@ -153,8 +153,8 @@ describe('an authorizer', () => {
     return prefixes.filter((one) => one.name.length === longest);
   };
 
-  test('the authorizer grants exactly what a naive implementation grants', () => {
-    fc.assert(
+  test('the authorizer grants exactly what a naive implementation grants', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, requestedName) => {
         const authorizer = new Authorizer(
           policies.map((names) => ({ names, singles: {} })),
@@ -173,8 +173,8 @@ describe('an authorizer', () => {
   test(
     'the authorizer never allows a recursive delete if a key under the prefix is not writable',
     { tags: 'ci' },
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(fc.array(rule, { maxLength: 6 }), name, name, (names, prefix, rest) => {
           const authorizer = new Authorizer([{ names, singles: {} }], 'deny');
           fc.pre(authorizer.mayWriteKeysUnder(prefix));
@@ -184,8 +184,8 @@ describe('an authorizer', () => {
     },
   );
 
-  test('an added rule does not affect names that it does not match', () => {
-    fc.assert(
+  test('an added rule does not affect names that it does not match', async () => {
+    await fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), rule, name, (names, added, requestedName) => {
         const before = new Authorizer([{ names, singles: {} }], 'deny');
         const after = new Authorizer([{ names: [...names, added], singles: {} }], 'deny');
