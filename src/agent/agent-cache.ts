@@ -141,7 +141,7 @@ export class AgentCache implements CachedCaller {
    * @param maxAgeMs the maximum age of entries that do not refresh in the background, or 0 for no limit.
    */
   asCaller(maxAgeMs: () => number): NamedCaller {
-    const call = async (method: CallName, request: never, signal?: AbortSignal): Promise<unknown> => {
+    const call = async (method: CallName, request: CallRequest<CallName>, signal?: AbortSignal): Promise<unknown> => {
       if (!Object.hasOwn(kinds, method)) return await this.#options.store.call(method, request, signal);
       return (await this.read(method as CachedCall, request, { maxAgeMs: maxAgeMs() || Infinity }, signal)).reply;
     };

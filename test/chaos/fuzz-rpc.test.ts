@@ -349,7 +349,7 @@ describe('the RPC client', () => {
         const dial: RpcDial = (to, selector) => {
           if (random.chance(0.05)) return Promise.reject(new Error('dial tcp: connect: connection refused'));
           const { near, far } = connectionFrom(to.address);
-          void new HostileServer(far, random, { findCall: () => last });
+          HostileServer.serve(far, random, { findCall: () => last });
           near.write(Uint8Array.of(selector));
           streams.push(near);
           return Promise.resolve(near);

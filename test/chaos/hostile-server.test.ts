@@ -73,7 +73,7 @@ beforeAll(async () => {
   listener = await network.listen({ address: '127.0.0.1', port: serverPort }, (stream) => {
     connections++;
     open.add(stream);
-    void new HostileServer(stream, random, { findCall: recordedFor, allowsHugeResponses: true });
+    HostileServer.serve(stream, random, { findCall: recordedFor, allowsHugeResponses: true });
   });
   serf = createSerf({
     nodeName: 'hostile',

@@ -47,7 +47,9 @@ afterAll(async () => {
 test('a key that is read amid other traffic keeps only its own response in memory', async () => {
   const count = 100;
   const keys = Array.from({ length: 2 * count }, uniqueName);
-  await repeat(keys.length, async (at) => void (await server.put(`/v1/kv/read/${keys[at]}`, 'value')));
+  await repeat(keys.length, async (at) => {
+    await server.put(`/v1/kv/read/${keys[at]}`, 'value');
+  });
   await server.put('/v1/kv/other', 'x'.repeat(2500));
   const readEach = async (names: readonly string[]): Promise<number> => {
     for (const name of names) {
@@ -127,7 +129,9 @@ test('memory levels off during containers, lookups, key reads, logins, reloads a
   const config = { acl, log_level: 'warn', retry_join: [`127.0.0.1:${server.ports.serf_lan}`] };
   host = await ContainerHost.start({ mode: 'client', env: gauge.env, config });
 
-  await repeat(serverCacheNames, async () => void (await server.dns(`${uniqueName()}.service.consul`, 'A')));
+  await repeat(serverCacheNames, async () => {
+    await server.dns(`${uniqueName()}.service.consul`, 'A');
+  });
 
   const samples = { server: [] as number[], client: [] as number[] };
   for (let round = 0; round < warmUpRounds + measuredRounds; round++) {

@@ -39,7 +39,9 @@ function onRequest(respond: (socket: Socket) => void): Server {
 }
 
 function onStream(respond: (stream: ServerHttp2Stream) => void): Server {
-  return createHttp2Server().on('stream', (stream) => respond(stream.on('error', () => undefined).resume()));
+  return createHttp2Server().on('stream', (stream: ServerHttp2Stream) =>
+    respond(stream.on('error', () => undefined).resume()),
+  );
 }
 
 function writeEndlessly(stream: NodeJS.WritableStream): void {

@@ -97,7 +97,7 @@ async function signAgent(server: TestAgent, node: string, Token: string, dnsName
   const method = { name: 'AutoEncrypt.Sign', ...insecureMethods['AutoEncrypt.Sign'] };
   const stream = await dial(server, selectors.insecure);
   const reply = await callOnce(stream, method, { Datacenter: 'dc1', CSR, Token }, { clock: new SystemClock() });
-  return { reply, key: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+  return { reply, key: privateKey.export({ type: 'sec1', format: 'pem' }) };
 }
 
 async function signService(dnsNames: readonly string[]) {
@@ -130,7 +130,7 @@ async function issue(issuer: KeyPair, isAuthority: boolean): Promise<KeyPair> {
     notBeforeMs: Date.now() - 3_600_000,
     notAfterMs: Date.now() + 3_600_000,
   });
-  return { cert: cert + issuer.cert, key: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+  return { cert: cert + issuer.cert, key: privateKey.export({ type: 'sec1', format: 'pem' }) };
 }
 
 /**

@@ -324,7 +324,9 @@ describe('HTTP routes', () => {
 });
 
 describe('RPC methods', () => {
-  beforeAll(async () => void (await waitForDelayedWrites()));
+  beforeAll(async () => {
+    await waitForDelayedWrites();
+  });
 
   const entry = { Kind: 'service-defaults', Name: name };
   /** The request fields that are sent to every RPC method. `samples` adds the fields that a specific method needs. */

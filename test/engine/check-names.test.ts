@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo, Server } from 'node:net';
 import { decode, encode, RECURSION_AVAILABLE } from 'dns-packet';
@@ -28,7 +28,7 @@ describe.skipIf(namespacesSkipReason() !== undefined)('checks of host names', { 
   }
 
   function grpcHealthServer(): Server {
-    return createHttp2Server().on('stream', (stream) => {
+    return createHttp2Server().on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => undefined).on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
       stream.resume().respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
       stream.end(Buffer.from('00000000020801', 'hex'));

@@ -188,7 +188,9 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
       const labels = ['NAME=blog', 'CHECK_HTTP=/', 'CHECK_INTERVAL=1s'].map((label) => `--label=SERVICE_${label}`);
       const server = ['busybox:1.36', 'sh', '-c', 'echo blog >/tmp/index.html; exec httpd -f -p 8080 -h /tmp'];
       await engine.docker('run', '-d', '--name=blog', '-p', '8080:8080', ...labels, ...server);
-      onTestFinished(async () => void (await engine.docker('rm', '-f', 'blog')));
+      onTestFinished(async () => {
+        await engine.docker('rm', '-f', 'blog');
+      });
       await waitForOutput(
         'the advice',
         () => inside('client', 'sh', '-c', 'portolan doctor -cluster -format=json || true'),

@@ -48,7 +48,7 @@ export class TestAuthority {
       signingKey: this.#key,
       isAuthority: false,
     });
-    return { cert, key: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+    return { cert, key: privateKey.export({ type: 'sec1', format: 'pem' }) };
   }
 }
 

@@ -57,7 +57,7 @@ export function queryTcp(port: number, query: Buffer, waitMs: number): Promise<B
     socket.on('error', () => finish(null));
     socket.on('close', () => finish(null));
     socket.on('connect', () => socket.write(framed(query)));
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       const [reply] = unframed(received).messages;
       if (reply) finish(reply);
@@ -149,7 +149,7 @@ export async function startRecursor(answers: ScriptedResponse[]): Promise<Script
     let received = Buffer.alloc(0);
     socket.on('error', () => {});
     socket.on('close', () => connections.delete(socket));
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       const { messages, rest } = unframed(Buffer.concat([received, chunk]));
       received = Buffer.from(rest);
       for (const message of messages) {

@@ -20,7 +20,7 @@ describeTool(['Terraform', 'Terraform provider for Consul'], () => {
   async function terraform(...args: readonly string[]): Promise<string> {
     const { code, output } = await cluster.run([programPath('Terraform'), ...args, '-no-color', '-input=false'], {
       CONSUL_HTTP_TOKEN: token,
-      TF_VAR_public_key: publicKey.export({ type: 'spki', format: 'pem' }).toString(),
+      TF_VAR_public_key: publicKey.export({ type: 'spki', format: 'pem' }),
     });
     expect(code, output).toBe(0);
     return output;

@@ -267,7 +267,7 @@ export class AutoEncrypt {
     });
     const secret = token();
     return {
-      key: privateKey.export({ type: 'sec1', format: 'pem' }).toString(),
+      key: privateKey.export({ type: 'sec1', format: 'pem' }),
       signingRequest: {
         Datacenter: datacenter,
         CSR,

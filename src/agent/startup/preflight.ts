@@ -54,8 +54,7 @@ export function requireStartableSettings(config: Config): void {
 function requireKey(encrypt: string): void {
   if (encrypt === '') return;
   try {
-    // The keyring constructor validates the key length.
-    void new Keyring([decodeGoBase64(encrypt)]);
+    Keyring.requireValidKey(decodeGoBase64(encrypt));
   } catch (error) {
     if (!(error instanceof KeyringError)) throw error;
     throw new ConfigError(

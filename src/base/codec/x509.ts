@@ -3,7 +3,7 @@
  * and agent certificates by host names and addresses. This file determines their contents. `@peculiar/x509` encodes,
  * parses and verifies them, and is loaded on first use.
  */
-import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
+import { createHash, createPublicKey, type KeyObject } from 'node:crypto';
 import type {
   Extension,
   JsonGeneralNames,
@@ -299,8 +299,8 @@ function algorithmOf(key: KeyObject): { readonly name: string; readonly hash: st
   throw new CertificateError(`x509: a signing key must be RSA, or ECDSA with 256, 384 or 521 bits, not ${kind}`);
 }
 
-async function webKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
-  const { subtle } = webcrypto;
+async function webKey(key: KeyObject): Promise<CryptoKey> {
+  const { subtle } = crypto;
   const algorithm = algorithmOf(key);
   if (key.type === 'public') return await subtle.importKey('spki', publicDer(key), algorithm, true, ['verify']);
   return await subtle.importKey('pkcs8', key.export({ type: 'pkcs8', format: 'der' }), algorithm, false, ['sign']);

@@ -240,11 +240,8 @@ export class RpcAcceptor {
 
   #multiplex(connection: Stream): void {
     const from = connection.remote.address;
-    // The session needs no stored reference, because the connection's event handlers keep it from being garbage
-    // collected.
-    void new YamuxSession(connection, {
+    YamuxSession.serve(connection, {
       clock: this.#options.clock,
-      role: 'server',
       onStream: this.#options.handlers.rpc,
       admitsStream: (session) => this.#streamLimit.admits(from, connection, session),
       onClose: () => this.#streamLimit.remove(from, connection),

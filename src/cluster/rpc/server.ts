@@ -92,7 +92,7 @@ export function createRpcServer(options: {
     isInsecure ? insecureUnfinishedBytesMax : unfinishedLargestRequests * requestBytesMax(),
   );
   const shared = { ...options, logger, services, budget, requestBytesMax, unfinished };
-  return { serve: (stream) => void new StreamHandler(stream, shared) };
+  return { serve: (stream) => new StreamHandler(stream, shared) };
 }
 
 interface StreamHandlerOptions {

@@ -127,6 +127,11 @@ export class YamuxSession {
   #batchBytes = 0;
 
   /** Takes ownership of `connection`. */
+  /** Starts the server side of a session. The connection's event handlers keep it from being garbage collected. */
+  static serve(connection: Stream, options: Omit<YamuxOptions, 'role'>): YamuxSession {
+    return new YamuxSession(connection, { ...options, role: 'server' });
+  }
+
   constructor(connection: Stream, options: YamuxOptions) {
     this.#connection = connection;
     this.#options = options;

@@ -312,7 +312,7 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
     length.writeUInt16BE(query.length, 0);
     socket.write(Buffer.concat([length, query]));
   });
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     received = Buffer.concat([received, chunk]);
     while (received.length >= 2) {
       const end = 2 + received.readUInt16BE(0);

@@ -1,5 +1,5 @@
 /** Samples the delay of the event loop. Each sample wakes the process, so an idle agent samples less often. */
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { nsPerMs } from '../../base/lib/index.ts';
 
 /** The sampling intervals, in ms. A pause is reported too short by up to one interval. */
@@ -13,7 +13,7 @@ export function samplingIntervalMs(utilization: number, maxDelayMs: number): num
 }
 
 export class EventLoopDelay {
-  readonly #histograms = new Map<number, IntervalHistogram>();
+  readonly #histograms = new Map<number, ELDHistogram>();
   #intervalMs: number = intervalsMs.busy;
   #utilization = performance.eventLoopUtilization();
 
@@ -46,7 +46,7 @@ export class EventLoopDelay {
     this.#histogram.disable();
   }
 
-  get #histogram(): IntervalHistogram {
+  get #histogram(): ELDHistogram {
     return this.#histograms.get(this.#intervalMs)!;
   }
 }

@@ -133,7 +133,7 @@ export class TcpStream implements Stream {
     this.#events = events;
     if (!isFirst) return;
     const socket = this.#socket;
-    socket.on('data', (bytes) => this.#events!.onData(bytes));
+    socket.on('data', (bytes: Buffer) => this.#events!.onData(bytes));
     socket.on('end', () => {
       this.#events!.onEnd();
     });

@@ -168,7 +168,7 @@ export class FakePeers {
   #serve(socket: TcpSocket): void {
     const reader = new StreamMessageReader(security, { accepted: true });
     socket.on('error', () => {});
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       const message = reader.push(bytes);
       if (message?.type === 'pushPull') socket.end(this.#state(message.join));
       if (message?.type === 'ping') {

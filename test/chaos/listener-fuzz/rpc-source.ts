@@ -103,7 +103,7 @@ export class RpcSource implements Source {
         return response?.error === '' && response.body;
       });
       const { IssuedCert } = decodeMsgpack(body) as { IssuedCert: { CertPEM: string } };
-      this.#identity = { cert: IssuedCert.CertPEM, key: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+      this.#identity = { cert: IssuedCert.CertPEM, key: privateKey.export({ type: 'sec1', format: 'pem' }) };
     }
     const templatesWith = (Token: string): Template[] =>
       requests.map(({ method, request }) => ({

@@ -226,6 +226,11 @@ export class HostileServer {
   #bytes = Buffer.alloc(0);
   #started = false;
 
+  /** Responds to the requests on a stream until it closes. */
+  static serve(...args: ConstructorParameters<typeof HostileServer>): HostileServer {
+    return new HostileServer(...args);
+  }
+
   /**
    * @param options.findCall returns the recorded call that is most similar to a request.
    * @param options.allowsHugeResponses allows the server to send responses of 100 MB, which take a long time.

@@ -177,7 +177,13 @@ export class World {
       clock: this.clock,
       random: new SeededRandom(1),
       logger,
-      metrics: { count() {}, gauge() {}, sample: () => void responseCount++ },
+      metrics: {
+        count() {},
+        gauge() {},
+        sample: () => {
+          responseCount++;
+        },
+      },
     });
     await server.start([]);
     this.#servers.push(server);

@@ -13,7 +13,7 @@ import { manage, managementToken, primaryAcl, waitForStatus } from '../../helper
 
 const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
 const key = newKey();
-const pemOf = (of: KeyObject): string => createPublicKey(of).export({ type: 'spki', format: 'pem' }).toString();
+const pemOf = (of: KeyObject): string => createPublicKey(of).export({ type: 'spki', format: 'pem' });
 const now = (): number => Math.floor(Date.now() / 1000);
 const routes = new Map<string, (response: ServerResponse) => void>();
 const provider = createServer((request, response) => routes.get(request.url!)!(response));

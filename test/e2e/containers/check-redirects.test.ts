@@ -2,7 +2,7 @@
 // Docker proxy. All targets are servers of this test.
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, connect, createServer as createTcpServer, type Server as TcpServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HealthCheck } from '../../../src/base/model/index.ts';
@@ -36,7 +36,7 @@ const application: Server = createServer((request, response) => {
   if (Location === null) response.writeHead(request.url === '/down' ? 503 : 200).end('own page');
   else response.writeHead(307, { Location }).end();
 });
-const grpcApplication = createHttp2Server().on('stream', (stream) => {
+const grpcApplication = createHttp2Server().on('stream', (stream: ServerHttp2Stream) => {
   stream.on('error', () => undefined).resume();
   stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
   stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));

@@ -70,7 +70,9 @@ test('with acl.tokens.master, the bootstrap is refused while a snapshot without 
   const master = randomUUID();
   const target = await TestAgent.start({ config: { acl: { enabled: true, tokens: { master } } } });
   const source = await TestAgent.start({ mode: 'dev' });
-  onTestFinished(async () => void (await Promise.all([target.close(), source.close()])));
+  onTestFinished(async () => {
+    await Promise.all([target.close(), source.close()]);
+  });
   const response = await fetch(`http://127.0.0.1:${source.ports.http}/v1/snapshot`);
   const snapshot = Buffer.from(await response.arrayBuffer());
   const restore = async (): Promise<void> => {

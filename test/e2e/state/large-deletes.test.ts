@@ -37,7 +37,9 @@ test(
     const performance = { raft_multiplier: 5 };
     const first = await TestAgent.start({ config: { performance } });
     const servers = [first];
-    onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
+    onTestFinished(async () => {
+      await Promise.all(servers.map((server) => server.close()));
+    });
     await first.stop();
     await appendToLog(first.dataDir, writesOf(1_000_000));
     await first.start();

@@ -164,7 +164,9 @@ describe.skipIf(namespacesSkipReason() !== undefined)('failover in the kernel', 
     async (from, isLoose) => {
       const { address, targets } = await lab.service(`forgotten-${from}-${isLoose}`, 3);
       await lab.sh(lab.host, `sysctl -qw net.netfilter.nf_conntrack_tcp_loose=${isLoose}`);
-      onTestFinished(async () => void (await lab.sh(lab.host, 'sysctl -qw net.netfilter.nf_conntrack_tcp_loose=1')));
+      onTestFinished(async () => {
+        await lab.sh(lab.host, 'sysctl -qw net.netfilter.nf_conntrack_tcp_loose=1');
+      });
       expect(targets).toContain(await lab.callers[from].run('open', address));
       // The second host is also the default gateway, so it would see an untranslated packet too.
       const destinations = [address, ...targets.map((target) => target.split(':')[0])].join(', ');

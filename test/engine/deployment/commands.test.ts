@@ -155,7 +155,9 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
 
     const rule = 'type filter hook prerouting priority -300; tcp flags == syn tcp ackseq set 0;';
     await cluster.hosts[1].sh(`nft 'table ip scrub { chain scrub { ${rule} }; }'`);
-    onTestFinished(async () => void (await cluster.hosts[1].sh('nft delete table ip scrub')));
+    onTestFinished(async () => {
+      await cluster.hosts[1].sh('nft delete table ip scrub');
+    });
     const finding = `${server} cannot connect to the private ports of ${client}`;
     expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
     await expect(run(`deploy --strict --pull=never ${fileWith({})}`)).rejects.toThrow(finding);

@@ -59,7 +59,9 @@ describe.skipIf(engineSkipReason({ own: true }))("a label's command", () => {
   function startRegistrator(): RegistratorProcess {
     const args = [`-ip=${engine.hostAddress}`, `consul://${engine.hostAddress}:${ports.http}`];
     const registrator = new RegistratorProcess(args, { DOCKER_HOST: engine.host });
-    onTestFinished(async () => void (await registrator.end('SIGKILL')));
+    onTestFinished(async () => {
+      await registrator.end('SIGKILL');
+    });
     return registrator;
   }
 

@@ -1,6 +1,5 @@
 // Preloaded into an agent to make its start independent of the machine's speed. The start pauses at its first
 // asynchronous file operation, which precedes the lock of the data directory, until the process gets SIGUSR2.
-import { once } from 'node:events';
 import fs from 'node:fs/promises';
 
 const hourMs = 3_600_000;
@@ -16,7 +15,7 @@ fs.stat = async (...args) => {
   fs.stat = stat;
   performance.now = now;
   if (process.env.PORTOLAN_TEST_PAUSE !== 'off') {
-    const resumed = once(process, 'SIGUSR2');
+    const resumed = new Promise((resolve) => process.once('SIGUSR2', resolve));
     console.log('start paused');
     await resumed;
   }

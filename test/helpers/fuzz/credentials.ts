@@ -18,7 +18,7 @@ export async function createCredentials(): Promise<Credentials> {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const encode = (text: string): string => Buffer.from(text).toString('base64url');
   return {
-    publicKey: publicKey.export({ type: 'spki', format: 'pem' }).toString(),
+    publicKey: publicKey.export({ type: 'spki', format: 'pem' }),
     caCertificate: (await TestAuthority.create()).cert,
     signJwt: (claims) => {
       const content = `${encode('{"alg":"ES256","typ":"JWT"}')}.${encode(claims)}`;

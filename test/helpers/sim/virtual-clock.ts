@@ -21,7 +21,7 @@ interface PendingTimer {
 
 export class VirtualClock implements Clock {
   readonly #timers = new Heap<PendingTimer>();
-  readonly #drain: () => Promise<void>;
+  readonly #drain: () => Promise<unknown>;
   #nowMs = 0;
   #wallOffsetMs: number;
   #pending = 0;
@@ -31,7 +31,7 @@ export class VirtualClock implements Clock {
    * @param options.drain waits for pending promises. Pass `() => new Promise(setImmediate)` if the test does real I/O.
    * The default is a fixed number of microtask rounds.
    */
-  constructor(options: { readonly wallStartMs?: number; readonly drain?: () => Promise<void> } = {}) {
+  constructor(options: { readonly wallStartMs?: number; readonly drain?: () => Promise<unknown> } = {}) {
     this.#wallOffsetMs = options.wallStartMs ?? wallStartMsDefault;
     this.#drain = options.drain ?? drainMicrotasks;
   }

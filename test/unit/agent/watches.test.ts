@@ -2,7 +2,7 @@
 import { createServer, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { watchEndpoint, Watches } from '../../../src/agent/watches.ts';
 import type { WatchDefinition, WatchHandler } from '../../../src/base/config/index.ts';
@@ -197,7 +197,8 @@ test('the error of an HTTP handler that does not respond names no secret of its 
 test('an HTTPS handler is verified unless that is disabled, and its Host header is the server name', async () => {
   const seen: unknown[] = [];
   const receiver = createHttpsServer(await (await TestAuthority.create()).issue('hook'), (request, response) => {
-    seen.push([(request.socket as TLSSocket).servername, request.headers.host, request.headers.authorization]);
+    const servername = request.socket instanceof TLSSocket && request.socket.servername;
+    seen.push([servername, request.headers.host, request.headers.authorization]);
     response.end();
   });
   const url = `https://user:secret@127.0.0.1:${await listenUntilTestEnds(receiver)}/`;

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentClient, type ClientFlags, goNetError, resolveClientOptions } from '../../../src/api-client/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
@@ -13,7 +13,8 @@ import { authority, certificate, key } from './certificates.ts';
 const server = createServer(
   { cert: certificate, key, ca: authority, requestCert: true, rejectUnauthorized: false },
   (request, response) => {
-    const peerName = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? 'nobody';
+    const peer = request.socket instanceof TLSSocket ? request.socket.getPeerCertificate() : undefined;
+    const peerName = peer?.subject?.CN ?? 'nobody';
     response.end(JSON.stringify(peerName));
   },
 );

@@ -230,7 +230,7 @@ async function inject(
   { headers = {}, body = '', signal }: SendOptions,
 ): Promise<TestResponse> {
   const reply = await server.inject({
-    method: method as 'GET',
+    method,
     url: path,
     headers: { ...headers },
     payload: Buffer.from(body),

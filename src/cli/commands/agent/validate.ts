@@ -43,10 +43,7 @@ export const validate = command({
         const ofStart = configWarnings(loaded, requireStartable(loaded.config), Date.now());
         warnings = [...warnings, ...ofStart.map(({ message, fields }) => messageText(message, fields))];
       } catch (error) {
-        // The error is recognized by name, because in the bundle the agent's chunk has its own copy of the ConfigError
-        // class and `instanceof` would fail.
-        const isConfigError = error instanceof Error && error.name === 'ConfigError';
-        throw isConfigError ? withLocation(error as ConfigError, loaded) : error;
+        throw isConfigError(error) ? withLocation(error, loaded) : error;
       }
     } catch (error) {
       throw new CliError(`Config validation failed: ${messageOf(error)}`, { cause: error });
@@ -57,6 +54,11 @@ export const validate = command({
     return 0;
   },
 });
+
+/** Compares the name, because in the bundle the agent's chunk has its own copy of the class and `instanceof` fails. */
+function isConfigError(error: unknown): error is ConfigError {
+  return error instanceof Error && error.name === 'ConfigError';
+}
 
 /**
  * Reads the configuration files. The files may be only a part of the configuration, so a missing data directory is not

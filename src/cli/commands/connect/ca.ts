@@ -105,14 +105,12 @@ const rotate = command({
 /** Generates a key of the configured type and size, in the PEM forms that Consul servers accept too. */
 function newPrivateKey({ PrivateKeyType, PrivateKeyBits }: Readonly<Record<string, unknown>>): string {
   const bits = Number(PrivateKeyBits ?? 0);
-  const pem =
-    PrivateKeyType === 'rsa'
-      ? generateKeyPairSync('rsa', { modulusLength: bits || 2048 }).privateKey.export({ type: 'pkcs1', format: 'pem' })
-      : generateKeyPairSync('ec', { namedCurve: `P-${bits || 256}` }).privateKey.export({
-          type: 'sec1',
-          format: 'pem',
-        });
-  return pem.toString();
+  return PrivateKeyType === 'rsa'
+    ? generateKeyPairSync('rsa', { modulusLength: bits || 2048 }).privateKey.export({ type: 'pkcs1', format: 'pem' })
+    : generateKeyPairSync('ec', { namedCurve: `P-${bits || 256}` }).privateKey.export({
+        type: 'sec1',
+        format: 'pem',
+      });
 }
 
 export const connectCa = [getConfig, rotate, setConfig];

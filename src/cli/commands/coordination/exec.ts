@@ -76,7 +76,9 @@ export const exec = command({
     );
     const stop = new AbortController();
     const removeHandler = io.onSignal(() => stop.abort());
-    const logVerbose = (line: string): void => void (verbose && out(line));
+    const logVerbose = (line: string): void => {
+      if (verbose) out(line);
+    };
     try {
       logVerbose(`Created remote execution session: ${execution.session}`);
       const job = { command: fromStdin || !shell ? '' : args.join(' '), args: shell ? [] : args, script, waitMs };

@@ -78,7 +78,9 @@ export const lock = command({
     }
     const timeoutMs = values.timeout ?? values.try ?? 0;
     if (timeoutMs < 0) throw new CliError('Timeout must be positive');
-    const logVerbose = (line: string): void => void (values.verbose && out(line));
+    const logVerbose = (line: string): void => {
+      if (values.verbose) out(line);
+    };
     const agent = client();
     const clock = new SystemClock();
     const stop = new AbortController();

@@ -133,7 +133,7 @@ function newKey(): KeyObject {
 }
 
 function pemOf(key: KeyObject): string {
-  return key.export({ type: 'sec1', format: 'pem' }).toString();
+  return key.export({ type: 'sec1', format: 'pem' });
 }
 
 /** Returns a random 128-bit serial number. */

@@ -20,6 +20,11 @@ export class Keyring {
   /** The primary key is first. */
   #keys: readonly Uint8Array[];
 
+  /** @throws KeyringError if the size of the key is invalid. */
+  static requireValidKey(key: Uint8Array): void {
+    if (!keySizes.includes(key.length)) throw new KeyringError('key size must be 16, 24 or 32 bytes');
+  }
+
   /**
    * @param keys All keys, with the primary key first. Duplicates are dropped.
    * @throws KeyringError if a key has an invalid size or the list is empty.
@@ -45,7 +50,7 @@ export class Keyring {
 
   /** Adds a decryption key unless it is already present. @throws KeyringError if its size is invalid. */
   add(key: Uint8Array): void {
-    if (!keySizes.includes(key.length)) throw new KeyringError('key size must be 16, 24 or 32 bytes');
+    Keyring.requireValidKey(key);
     if (!this.has(key)) this.#keys = [...this.#keys, new Uint8Array(key)];
   }
 

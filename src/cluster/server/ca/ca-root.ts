@@ -85,7 +85,7 @@ export async function newCaKey(settings: CaSettings): Promise<{ readonly private
     type === 'rsa' ? await make('rsa', { modulusLength: bits }) : await make('ec', { namedCurve: `P-${bits}` });
   return {
     private: privateKey,
-    pem: privateKey.export({ type: type === 'rsa' ? 'pkcs1' : 'sec1', format: 'pem' }).toString(),
+    pem: privateKey.export({ type: type === 'rsa' ? 'pkcs1' : 'sec1', format: 'pem' }),
   };
 }
 

@@ -40,7 +40,7 @@ export function intentionHandlers(
         requireExisting('delete', requested.ID ?? '');
         return { ID: requested.ID ?? '' };
       default:
-        throw new CallError(`Invalid Intention operation: ${request.Op as string}`);
+        throw new CallError(`Invalid Intention operation: ${String(request.Op)}`);
     }
   };
 

@@ -83,7 +83,7 @@ function idOf(request: SessionSpecificRequest): string {
 /** @throws CallError with Consul's message. */
 function validated(request: SessionRequest, ttlMinMs: number): SessionRequest {
   const { Op, Session } = request;
-  if (Op !== 'create' && Op !== 'destroy') throw new CallError(`Invalid Session operation '${Op as string}'`);
+  if (Op !== 'create' && Op !== 'destroy') throw new CallError(`Invalid Session operation '${String(Op)}'`);
   if (Op === 'destroy' && !Session.ID) throw new CallError('Must provide ID');
   if (Op === 'create' && !Session.Node) throw new CallError('Must provide Node');
   const Behavior = Session.Behavior || 'release';

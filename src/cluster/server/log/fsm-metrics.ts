@@ -76,8 +76,7 @@ export class FsmMetrics implements StateMachine {
 
   apply(entry: LogEntry): unknown {
     const startMs = this.#clock.monotonicMs();
-    this.#command = undefined;
-    const result = this.#state.apply(entry);
+    const result = this.#applyAndRecordCommand(entry);
     if (result instanceof CommandFaultError) {
       this.#logger?.error('Skipped a log entry that cannot be applied', { index: entry.Index, error: result });
     }
@@ -87,6 +86,11 @@ export class FsmMetrics implements StateMachine {
       sampleCommand(this.#metrics, this.#command, this.#clock.monotonicMs() - startMs);
     }
     return result;
+  }
+
+  #applyAndRecordCommand(entry: LogEntry): unknown {
+    this.#command = undefined;
+    return this.#state.apply(entry);
   }
 
   prepareSnapshot(): Iterator<void, void> {

@@ -41,7 +41,7 @@ export function applyKvs(tables: LockTables, tx: Transaction, request: KVSReques
     case 'unlock':
       return unlock(tables, tx, requested);
     default:
-      throw new CallError(`Invalid KVS operation '${request.Op as string}'`);
+      throw new CallError(`Invalid KVS operation '${String(request.Op)}'`);
   }
 }
 

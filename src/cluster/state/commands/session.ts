@@ -27,7 +27,7 @@ export function applySession(
       return null;
     }
     default:
-      throw new CallError(`Invalid Session operation '${request.Op as string}'`);
+      throw new CallError(`Invalid Session operation '${String(request.Op)}'`);
   }
 }
 

@@ -86,6 +86,7 @@ export class ConnectCaTables {
   }
 
   apply(tx: Transaction, request: CARequest): boolean | number | null {
+    const operation: string = request.Op;
     switch (request.Op) {
       case 'set-config':
         if ((request.Config.ModifyIndex ?? 0) !== 0) return this.#setConfigIfSame(tx, tx.index, request.Config);
@@ -117,7 +118,7 @@ export class ConnectCaTables {
         return next;
       }
       default:
-        throw new CallError(`Invalid CA operation '${(request as { readonly Op: string }).Op}'`);
+        throw new CallError(`Invalid CA operation '${operation}'`);
     }
   }
 

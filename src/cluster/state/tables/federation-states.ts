@@ -54,7 +54,7 @@ export class FederationStateTable {
         this.#table.remove(tx, keyOf(State.Datacenter));
         return null;
       default:
-        throw new CallError(`invalid federation state operation type: ${Op as string}`);
+        throw new CallError(`invalid federation state operation type: ${String(Op)}`);
     }
   }
 }

@@ -121,7 +121,7 @@ export class IntentionTable {
       case 'delete':
         return this.#write(tx, requested.ID ?? '', undefined);
       default:
-        throw new CallError(`Invalid Intention operation '${Op as string}'`);
+        throw new CallError(`Invalid Intention operation '${String(Op)}'`);
     }
   }
 

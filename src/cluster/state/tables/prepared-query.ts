@@ -77,7 +77,7 @@ export class PreparedQueryTable {
       case 'delete':
         return this.#table.remove(tx, Query.ID.toLowerCase());
       default:
-        throw new CallError(`Invalid PreparedQuery operation '${Op as string}'`);
+        throw new CallError(`Invalid PreparedQuery operation '${String(Op)}'`);
     }
   }
 

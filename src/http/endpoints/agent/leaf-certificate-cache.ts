@@ -141,7 +141,7 @@ export class LeafCertificateCache {
     });
     const CSR = await makeCertificateRequest(privateKey, service, { uri });
     const issued = await this.#caller.call('ConnectCA.Sign', { ...target, CSR });
-    return { ...issued, PrivateKeyPEM: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+    return { ...issued, PrivateKeyPEM: privateKey.export({ type: 'sec1', format: 'pem' }) };
   }
 }
 

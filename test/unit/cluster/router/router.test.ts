@@ -399,7 +399,7 @@ test('isRead distinguishes reads from writes', () => {
   );
 });
 
-test.each([
+test.each<[Error, boolean]>([
   [new CallError('No cluster leader'), true],
   [new CallError('No known Consul servers'), true],
   [new CallError('RPC rate limit exceeded'), true],

@@ -518,7 +518,7 @@ test('a client survives corrupted responses, and every call terminates', { tags:
         for (const [at, value] of changes) respond[at % respond.length] = value;
         const cut = respond.subarray(0, length);
         if (raw) respondWith(b, cut);
-        else void new YamuxSession(b, { clock, role: 'server', onStream: (stream) => respondWith(stream, cut) });
+        else YamuxSession.serve(b, { clock, onStream: (stream) => respondWith(stream, cut) });
         const pool = new RpcPool({ clock, dial: async () => a });
         const call = outcome(createRpcClient({ pool, shapes, clock }).call(server, 'Status.Ping', {}));
         await clock.advance(0);

@@ -205,9 +205,8 @@ function setUpClient(onSession: (stream: MemoryStream, clock: VirtualClock) => v
 /** Returns a server that sends the given bytes in response to any data on any stream. */
 function respondingWith(response: readonly Uint8Array[]) {
   return (stream: MemoryStream, clock: VirtualClock): void => {
-    void new YamuxSession(stream, {
+    YamuxSession.serve(stream, {
       clock,
-      role: 'server',
       onStream: (one) => {
         one.subscribe({
           onData: () => {
@@ -271,9 +270,8 @@ describe('a session', () => {
   test('a yamux session discards data that arrives after the end of a stream', () => {
     const { a, b, settle } = streamPair();
     const received: Recorder[] = [];
-    void new YamuxSession(b, {
+    YamuxSession.serve(b, {
       clock: new VirtualClock(),
-      role: 'server',
       onStream: (stream) => received.push(record(stream)),
     });
     record(a);

@@ -375,7 +375,9 @@ describe('a leader', () => {
   test('a leader verifies its leadership before a consistent read', async () => {
     changeLeader(own);
     let verified = 0;
-    verifyLeader = async () => void verified++;
+    verifyLeader = async () => {
+      verified++;
+    };
     expect(await get({ RequireConsistent: true })).toBe('here');
     expect(verified).toBe(1);
   });

@@ -32,7 +32,9 @@ beforeEach(async () => {
     memory: {
       admitsWrite: () => !isFull,
       writeRefusal: async (kind) => kind,
-      dataRemoved: () => void removals++,
+      dataRemoved: () => {
+        removals++;
+      },
       monitorRestore: async () => async () => undefined,
     },
   });

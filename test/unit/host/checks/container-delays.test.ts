@@ -29,7 +29,9 @@ async function setUp(isFromLabels = true) {
     processRunner: undefined as never,
     aliasSource: undefined as never,
     engines: [engine as DockerEngine],
-    onStatus: (id, status) => void (id === 'command' && statuses.push(status)),
+    onStatus: (id, status) => {
+      if (id === 'command') statuses.push(status);
+    },
   });
   const initial = {
     status: 'critical',

@@ -1,5 +1,10 @@
 // Tests that the fields of a definition and the agent's settings reach the runner of each type of check.
-import { createSecureServer, createServer as createHttp2Server, type Http2Server } from 'node:http2';
+import {
+  createSecureServer,
+  createServer as createHttp2Server,
+  type Http2Server,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import type { TLSSocket } from 'node:tls';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { hostPort } from '../../../../src/base/lib/index.ts';
@@ -131,7 +136,7 @@ describe('TLS', () => {
   /** The server reports SERVING to gRPC checks, and records the authority of their calls. */
   async function serve(server: Http2Server, seen: unknown[] = []): Promise<string> {
     server.on('secureConnection', (socket: TLSSocket) => seen.push(socket.servername));
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: ServerHttp2Stream, headers) => {
       seen.push(headers[':authority']);
       stream.on('error', () => undefined).respond({ ':status': 200 }, { waitForTrailers: true });
       stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': 0 }));

@@ -14,7 +14,7 @@ import {
 } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
+import { createServer as createTlsServer, TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -307,7 +307,7 @@ describe('an HTTP check', () => {
     const { cert, key } = await selfSigned('IP:192.0.2.7');
     const port = await listen(
       createHttpsServer({ cert, key }, (request, response) =>
-        response.end(`${(request.socket as TLSSocket).servername}`),
+        response.end(`${request.socket instanceof TLSSocket && request.socket.servername}`),
       ),
     );
     const output = async (serverName: string): Promise<string> =>

@@ -323,7 +323,12 @@ test('onOpen is called after a grace period if the engine withholds the response
     respond = () =>
       void response.end('{"Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{}},"time":1}\n');
   };
-  const handlers = { onOpen: () => void opened++, onEvent: (event: EngineEvent) => void events.push(event) };
+  const handlers = {
+    onOpen: () => {
+      opened++;
+    },
+    onEvent: (event: EngineEvent) => void events.push(event),
+  };
   const ended = engine().events({ types: [], events: [] }, handlers, new AbortController().signal);
   while (requests.length < 2) await new Promise((resolve) => setImmediate(resolve));
   await clock.advance(subscribeGraceMs);

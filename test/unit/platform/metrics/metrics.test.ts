@@ -147,7 +147,11 @@ describe('an interval', () => {
 
   test('the collect callback is no longer called after stop', () => {
     let calls = 0;
-    const { clock, stop } = open({ collect: () => void calls++ });
+    const { clock, stop } = open({
+      collect: () => {
+        calls++;
+      },
+    });
     stop();
     clock.advanceSync(60_000);
     expect(calls).toBe(1);
@@ -301,7 +305,9 @@ describe('Prometheus text', () => {
   test('a gauge ends if its collector no longer sets it, or if it is reset', () => {
     const { clock, metrics, prometheus, addCollector, resetGauge } = open({ prometheusRetentionMs: 1000 });
     let isSet = true;
-    addCollector(() => void (isSet && metrics.gauge(['collected'], 1)));
+    addCollector(() => {
+      if (isSet) metrics.gauge(['collected'], 1);
+    });
     metrics.gauge(['reset'], 1);
     expect(prometheus()).toContain('consul_collected 1');
     isSet = false;

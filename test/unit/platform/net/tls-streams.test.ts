@@ -38,6 +38,7 @@ async function connectPair(options: {
   const listener = await network.listen({ address: '127.0.0.1', port: 0 }, accepted);
   listeners.push(listener);
   const outgoing = await network.connect(listener.local, { timeoutMs });
+  const serverStream = await incoming;
   const { client, clientCertificate = 'ignored', serverName = null, verify, sendCloseNotify, alpn } = options;
   const [clientSide, serverSide] = await Promise.allSettled([
     createTlsClient({ identity: () => client ?? { ca: authority.cert, cert: '', key: '' } }).connect(outgoing, {
@@ -47,9 +48,9 @@ async function connectPair(options: {
       ...(sendCloseNotify === undefined ? {} : { sendCloseNotify }),
       ...(alpn === undefined ? {} : { alpn: alpn.client }),
     }),
-    tls.accept(await incoming, { clientCertificate, timeoutMs, ...(alpn === undefined ? {} : { alpn: alpn.server }) }),
+    tls.accept(serverStream, { clientCertificate, timeoutMs, ...(alpn === undefined ? {} : { alpn: alpn.server }) }),
   ]);
-  streams.push(outgoing, await incoming);
+  streams.push(outgoing, serverStream);
   return { client: clientSide, server: serverSide };
 }
 

@@ -2,9 +2,10 @@
  * Parses the configuration of `jwt` auth methods: the source of the public keys, the requirements on a token and the
  * claim mappings. The parser is as lenient as Consul's and uses the same error messages.
  */
-import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPublicKey, type KeyObject } from 'node:crypto';
 import { GoDurationError, parseGoDuration } from '../../../../base/codec/index.ts';
 import { CallError } from '../../../../base/model/index.ts';
+import { parseCertificate } from './parse-certificate.ts';
 
 /** The leeway used to derive a missing `exp` or `nbf` claim from the token's other times, in seconds. */
 const leewaySecondsDefault = 150;
@@ -207,10 +208,7 @@ function requireUniqueTargets(setting: SettingName, mappings: Readonly<Record<st
 }
 
 function requireValidCa(setting: SettingName, pem: string): void {
-  if (pem === '') return;
-  try {
-    void new X509Certificate(pem);
-  } catch {
+  if (pem !== '' && parseCertificate(pem) === undefined) {
     throw invalidMethod(`error checking ${setting}: could not parse CA PEM value successfully`);
   }
 }

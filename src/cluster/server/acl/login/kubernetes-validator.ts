@@ -2,7 +2,6 @@
  * Implements `kubernetes` auth methods. A container presents its service account token, and the Kubernetes API
  * validates the token and returns its account. An annotation on the account can override the service name.
  */
-import { X509Certificate } from 'node:crypto';
 import { GoJsonError, parseGoJson } from '../../../../base/codec/index.ts';
 import type { Clock, HttpClient } from '../../../../base/interfaces/index.ts';
 import { messageOf, redactUrlAndQuery, trimTrailing, withTimeout } from '../../../../base/lib/index.ts';
@@ -10,6 +9,7 @@ import { CallError } from '../../../../base/model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
 import { invalidMethod } from './jwt-settings.ts';
 import { parseSignedToken, withoutWhitespace } from './jwt-parser.ts';
+import { parseCertificate } from './parse-certificate.ts';
 
 /** The timeout of a request to the Kubernetes API, in ms. */
 const requestTimeoutMs = 10_000;
@@ -73,9 +73,7 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
   // Consul also accepts `host` and `host:port` instead of a URL, so a missing scheme defaults to HTTPS.
   const host = trimTrailing(`${setting('Host').includes('://') ? '' : 'https://'}${setting('Host')}`, '/');
   const ca = setting('CACert');
-  try {
-    void new X509Certificate(ca);
-  } catch {
+  if (parseCertificate(ca) === undefined) {
     throw invalidMethod('error parsing kubernetes ca cert: data does not contain any valid RSA or ECDSA certificates');
   }
   if (!/^https?:\/\//i.test(host) || !URL.canParse(host))

@@ -61,7 +61,9 @@ test('long work yields to the event loop after each time slice', async () => {
 test('tasks that start in the same tick share one time slice', async () => {
   const { clock, work, waiting, turn } = fakeEventLoop();
   let steps = 0;
-  const onStep = (): void => void steps++;
+  const onStep = (): void => {
+    steps++;
+  };
   const first = runSliced(clock, work(sliceMsMax - 1, onStep));
   expect(first).not.toBeInstanceOf(Promise);
   const second = runSliced(clock, work(sliceMsMax, onStep));

@@ -1,12 +1,12 @@
 import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
+import { type EventEmitter, once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { goConnectionError, goSocketError, notTlsText } from '../../../../../src/base/lib/index.ts';
 
 const host = '127.0.0.1';
-const errorOf = async (source: NodeJS.EventEmitter): Promise<unknown> => (await once(source, 'error'))[0];
+const errorOf = async (source: EventEmitter): Promise<unknown> => (await once(source, 'error'))[0];
 
 async function listen(onSocket: (socket: Socket) => void): Promise<{ server: Server; port: number }> {
   const server = createServer((socket) => onSocket(socket.on('error', () => undefined))).listen(0, host);

@@ -266,7 +266,7 @@ describe('a snapshot', () => {
   async function sendWithoutResponse() {
     const large = Buffer.alloc(4 * 1024 * 1024);
     const transports = connected(async (_, body) => {
-      for await (const chunk of body?.chunks ?? []) void chunk;
+      await Array.fromAsync(body?.chunks ?? []);
       return new Promise(() => {});
     }, large.length);
     const outcome: { error?: Error } = {};
@@ -316,7 +316,7 @@ describe('a snapshot', () => {
     let failure: Error | undefined;
     const { client, dialled, settle } = connected(async (_, body) => {
       try {
-        for await (const chunk of body!.chunks) void chunk;
+        await Array.fromAsync(body!.chunks);
       } catch (error) {
         failure = error as Error;
       }

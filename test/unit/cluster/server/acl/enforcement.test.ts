@@ -110,7 +110,7 @@ describe('ACL enforcement', () => {
   test('a JWT login gets its service identity, in lower case, only from the binding rule that matches its claims', async () => {
     const single = await started();
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-    const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
+    const pem = publicKey.export({ type: 'spki', format: 'pem' });
     const Config = { JWTValidationPubKeys: [pem], ClaimMappings: { app: 'app' }, ListClaimMappings: { in: 'in' } };
     await single.call('ACL.AuthMethodSet', {
       Token: master,

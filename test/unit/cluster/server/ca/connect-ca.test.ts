@@ -15,7 +15,7 @@ beforeEach(async () => {
 
 const roots = () => single.call('ConnectCA.Roots', {});
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-const pem = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' }).toString();
+const pem = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' });
 /** An external root CA, such as a company's. */
 const authority = await (async () => {
   const signingKey = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey;

@@ -15,7 +15,7 @@ const dayMs = 24 * hourMs;
 const queryTimeoutMs = 330_000;
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const newKey = () =>
-  generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' }).toString();
+  generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' });
 
 let all: Datacenters;
 let primary: Datacenter;

@@ -22,7 +22,9 @@ const hangLimitMs = 30_000;
 test('an HTTP check accepts data that arrives before it has noticed the connection', { tags: 'ci' }, async () => {
   const hasResponded = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const server = new Worker(serverCode, { eval: true, execArgv: [], workerData: hasResponded });
-  onTestFinished(async () => void (await server.terminate()));
+  onTestFinished(async () => {
+    await server.terminate();
+  });
   const [port] = (await nextEvent(server, 'message')) as [number];
   const request = { url: `http://127.0.0.1:${port}/`, method: 'GET', header: {}, body: '', userAgent: 'test' };
   const tls = { tls: {}, skipVerify: false, serverName: undefined };

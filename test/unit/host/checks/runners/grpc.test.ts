@@ -18,7 +18,9 @@ const runnerOf = (target: string, more: Options = {}) =>
 
 function serve(respond: Respond): Promise<number> {
   const server = createServer();
-  server.on('stream', (stream, headers) => respond(stream.on('error', () => undefined).resume(), headers));
+  server.on('stream', (stream: ServerHttp2Stream, headers) =>
+    respond(stream.on('error', () => undefined).resume(), headers),
+  );
   return listenUntilTestEnds(server);
 }
 

@@ -121,7 +121,7 @@ test('an intermediate CA or the certificate itself can be trusted without the ro
       ...(issuer && { issuer: issuer.cert }),
       isAuthority: commonName !== 'web.test',
     });
-    return { cert, key: privateKey.export({ type: 'sec1', format: 'pem' }).toString() };
+    return { cert, key: privateKey.export({ type: 'sec1', format: 'pem' }) };
   };
   const root = await issue('root');
   const intermediate = await issue('intermediate', root);

@@ -29,7 +29,9 @@ function runnerOf(kind: Kind, port: number, useTls: boolean, clock: Clock = new 
 
 function serveGrpc(respond: (stream: ServerHttp2Stream) => void): Promise<number> {
   const server = createHttp2Server();
-  return listenUntilTestEnds(server.on('stream', (stream) => respond(stream.on('error', () => undefined).resume())));
+  return listenUntilTestEnds(
+    server.on('stream', (stream: ServerHttp2Stream) => respond(stream.on('error', () => undefined).resume())),
+  );
 }
 
 function reportServing(stream: ServerHttp2Stream, metadata: Readonly<Record<string, string>> = {}): void {

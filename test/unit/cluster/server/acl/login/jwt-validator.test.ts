@@ -8,7 +8,7 @@ import { VirtualClock } from '../../../../../helpers/sim/virtual-clock.ts';
 const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const untrusted = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-const pemOf = (key: KeyObject): string => key.export({ type: 'spki', format: 'pem' }).toString();
+const pemOf = (key: KeyObject): string => key.export({ type: 'spki', format: 'pem' });
 /** Encodes a part of a token. The string `DEEP` becomes lists that are nested too deeply for `JSON.stringify`. */
 const part = (value: unknown): string =>
   Buffer.from(JSON.stringify(value).replace('"DEEP"', '['.repeat(20_000) + ']'.repeat(20_000))).toString('base64url');
