@@ -6,7 +6,6 @@ import type { RegistratorView } from '../../../http/index.ts';
 import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { NodeService, TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
-import { groupBy } from '../../../views/group-by.ts';
 import {
   bySeverity,
   hasNoResult,
@@ -16,6 +15,7 @@ import {
   severityOf,
   type State,
   worstOf,
+  groupBy,
 } from '../../../views/index.ts';
 
 /**

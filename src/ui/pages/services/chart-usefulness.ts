@@ -1,6 +1,5 @@
 /** Decides whether the chart of services is shown. */
-import { groupBy } from '../../../views/group-by.ts';
-import type { ServiceRow } from '../../../views/index.ts';
+import { groupBy, type ServiceRow } from '../../../views/index.ts';
 
 /** The minimum number of services for the chart. With fewer, the list shows them all at a glance. */
 const servicesMin = 25;

@@ -6,7 +6,6 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
-import { groupBy } from '../../../views/group-by.ts';
 import {
   availabilityNames,
   count,
@@ -18,6 +17,7 @@ import {
   type ServiceRow,
   serviceRows,
   type State,
+  groupBy,
 } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { announceThrottled } from '../../components/live-region.tsx';

@@ -1,7 +1,6 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
 import { portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
-import { groupBy } from '../../../views/group-by.ts';
 import {
   aliasedPortWaitOf,
   bySeverity,
@@ -15,6 +14,7 @@ import {
   maintenanceOf,
   marksFailure,
   stopPeriodsOf,
+  groupBy,
 } from '../../../views/index.ts';
 import type { TimeRange } from './time-range.ts';
 
