@@ -4,7 +4,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 const root = resolve(import.meta.dirname, '..');
-const suiteOf = (path: string): string => path.split('/')[0]!;
+const suiteOf = (path: string): string => (path === 'run.mjs' ? 'runner' : path.split('/')[0]!);
 
 const imports = readdirSync(root, { recursive: true, encoding: 'utf8' })
   .filter((file) => /\.(ts|mjs)$/.test(file))
