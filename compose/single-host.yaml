@@ -22,6 +22,7 @@ services:
     volumes:
       - /var/run:/host/run:ro
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
+      - /proc:/host/proc:ro
       - portolan:/portolan/data
     user: "0"
     entrypoint: [portolan-drop-root]

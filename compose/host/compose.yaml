@@ -50,6 +50,8 @@ services:
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       # Container DNS forwards to the host's resolvers. Docker's copy of this file does not follow changes.
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
+      # The agent reads what a container listens on from here, which starts nothing in it and works with every image.
+      - /proc:/host/proc:ro
       - data:/portolan/data
     # The agent is probed every 30 s. Docker needs much more CPU time to start a check than a probe takes, and with a
     # longer interval, Docker 20.10 would report a starting agent late. So if the previous check of this Docker daemon
