@@ -63,3 +63,11 @@ test('the Compose file and the docker run command of a single host start the sam
 test("the project of a single host has another name than that of a cluster's agent, so it cannot replace that", () => {
   expect(parse(read('compose/host/compose.yaml'))).not.toMatchObject({ name: file.name });
 });
+
+test("every permanent agent in a container has the host's /proc", () => {
+  const commands = read('docs/installation.md')
+    .replaceAll('\\\n', '')
+    .match(/docker run -d --name portolan .*/g)!;
+  expect(commands).toHaveLength(3);
+  for (const text of [...commands, read('compose/host/compose.yaml')]) expect(text).toContain(' /proc:/host/proc:ro');
+});
