@@ -1,5 +1,5 @@
 /** Builds the images whose start is measured. */
-import type { BuildEngine } from '../../helpers/engine/images/base-images.ts';
+import { type BuildEngine, nodeImage } from '../../helpers/engine/images/base-images.ts';
 import { importPrograms } from '../../helpers/engine/images/program-image.ts';
 
 /**
@@ -30,7 +30,7 @@ export async function importConsulImage({ engine }: BuildEngine, image: string, 
 
 /** @param checkout the folder of a built checkout. */
 export async function buildCompatibleImage(build: BuildEngine, image: string, checkout: string): Promise<void> {
-  await build.cli(['build', `--tag=${image}`, '--target=compat', '.'], {
+  await build.cli(['build', `--build-arg=NODE_IMAGE=${nodeImage}`, `--tag=${image}`, '--target=compat', '.'], {
     cwd: checkout,
     env: { DOCKER_BUILDKIT: '0' },
   });

@@ -1,7 +1,7 @@
 /** Provides the image and the Compose file of this checkout, and of earlier releases. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { BuildEngine, repository } from '../../helpers/engine/images/base-images.ts';
+import { BuildEngine, nodeImage, repository } from '../../helpers/engine/images/base-images.ts';
 import { imageArchive, imageStoreOf } from '../../helpers/engine/images/image-cache.ts';
 import { copyImageStore } from '../../helpers/engine/images/image-store.ts';
 import { createOnce, earlierCheckout, type ReleasedVersion } from '../../helpers/releases.ts';
@@ -37,7 +37,11 @@ export async function earlierRelease(version: ReleasedVersion): Promise<Release>
   await createOnce(archive, async (path) => {
     const build = await BuildEngine.start({ kind: 'docker-28' });
     try {
-      await build.cli(['build', '-t', image, '.'], { cwd: directory, env: { DOCKER_BUILDKIT: '0' } });
+      // The release's own base image may be one that the tests do not have.
+      await build.cli(['build', `--build-arg=NODE_IMAGE=${nodeImage}`, '-t', image, '.'], {
+        cwd: directory,
+        env: { DOCKER_BUILDKIT: '0' },
+      });
       await build.engine.docker('save', '-o', path, image);
     } finally {
       await build.engine.close();

@@ -48,7 +48,8 @@ export async function buildSkipReason(): Promise<string | undefined> {
 
 const imageStoreArgs =
   process.env['PORTOLAN_TEST_IMAGE_STORE'] === 'containerd' ? ['--feature=containerd-snapshotter=true'] : [];
-const baseImages = ['node:26-bookworm-slim', 'busybox:1.36'];
+export const nodeImage = 'node:26-bookworm-slim';
+const baseImages = [nodeImage, 'busybox:1.36'];
 
 export interface BuildEngineOptions {
   /** Additional arguments for dockerd. */
