@@ -163,7 +163,12 @@ export class MockEngine {
       Action: action,
       Actor: {
         ID: inspect.Id,
-        Attributes: { name: inspect.Name?.slice(1), image: inspect.Config?.Image, ...attributes },
+        Attributes: {
+          ...inspect.Config?.Labels,
+          name: inspect.Name?.slice(1),
+          image: inspect.Config?.Image,
+          ...attributes,
+        },
       },
       time: Math.floor(nowMs / 1000),
     });
