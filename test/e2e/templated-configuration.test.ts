@@ -73,5 +73,5 @@ test('a null metadata value is an empty string', async () => {
 
 test('the registrator block accepts every naming policy of the -naming flag', async () => {
   const agent = await start({ registrator: { enabled: false, naming: 'when-needed' } });
-  expect(await debugConfigOf(agent)).toMatchObject({ 'registrator.naming': 'when-needed' });
+  expect(await debugConfigOf(agent)).toMatchObject({ Registrator: { naming: 'when-needed' } });
 });
