@@ -1,7 +1,7 @@
 /** The trusted CAs and the client certificate for checks that use TLS. */
 import { constants } from 'node:crypto';
 import { isIP } from 'node:net';
-import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
+import { checkServerIdentity, createSecureContext, DEFAULT_CIPHERS, type SecureContext } from 'node:tls';
 
 export interface CheckTls {
   /** The agent's own CA and certificate, given only with `enable_agent_tls_for_checks`. A reload changes them. */
@@ -46,6 +46,8 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
     key,
     // As in Go, a trusted certificate need not be a root.
     allowPartialTrustChain: true,
+    // Node.js excludes DHE, but a server that offers nothing else is still healthy.
+    ciphers: DEFAULT_CIPHERS.replace('!kDHE', ''),
     ...(skipVerify && {
       minVersion: 'TLSv1',
       ciphers: 'DEFAULT:@SECLEVEL=0',

@@ -316,6 +316,19 @@ describe('an HTTP check', () => {
     expect(await output('192.0.2.8')).toContain("x509: IP: 192.0.2.8 is not in the cert's list");
   });
 
+  test('an HTTP check verifies a server that offers only DHE', async () => {
+    const { cert, key } = await selfSigned('IP:127.0.0.1', generateKeyPairSync('rsa', { modulusLength: 2048 }));
+    const options = {
+      cert,
+      key,
+      maxVersion: 'TLSv1.2',
+      ciphers: 'DHE-RSA-AES256-GCM-SHA384',
+      dhparam: 'auto',
+    } as const;
+    const port = await listen(createHttpsServer(options, (_request, response) => response.end()));
+    expect((await once(http(`https://127.0.0.1:${port}/`, { tls: { ca: cert } }))).status).toBe('passing');
+  });
+
   test('an HTTP check connects to a TLS 1.1 server if verification is disabled', async () => {
     const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT:@SECLEVEL=0' } as const;
     const { cert, key } = await selfSigned('DNS:named.example');
@@ -472,11 +485,11 @@ describe('an HTTP/2 ping', () => {
 });
 
 /** Creates a self-signed certificate for `DNS:name` or `IP:address`, as PEM and as a file. */
-async function selfSigned(subjectAltName: string) {
+async function selfSigned(subjectAltName: string, keys = generateKeyPairSync('ec', { namedCurve: 'P-256' })) {
   const dir = mkdtempSync(join(tmpdir(), 'portolan-tls-'));
   cleanups.push(() => rmSync(dir, { recursive: true }));
   const [kind, name = ''] = subjectAltName.split(':');
-  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const { privateKey, publicKey } = keys;
   const hourMs = 3_600_000;
   const cert = await makeCertificate({
     commonName: 'named.example',
@@ -490,7 +503,7 @@ async function selfSigned(subjectAltName: string) {
   });
   const path = join(dir, 'cert.pem');
   writeFileSync(path, cert);
-  return { cert: Buffer.from(cert), key: Buffer.from(privateKey.export({ type: 'sec1', format: 'pem' })), path };
+  return { cert: Buffer.from(cert), key: Buffer.from(privateKey.export({ type: 'pkcs8', format: 'pem' })), path };
 }
 
 describe('a gRPC check', () => {
