@@ -168,6 +168,15 @@ test.each(['passes again', 'is removed'])(
   },
 );
 
+test('the shell returns at once after each of many failures', async () => {
+  const { add, run, state } = setUp();
+  const command = await add();
+  for (let failures = 0; failures < 5; failures++) {
+    state.reply = complete('shell', 1);
+    expect([await run(command), await run(command)].map(textOf)).toEqual(['shell', 'exec']);
+  }
+});
+
 test('a stop signal lets the running command finish before the shell ends', async () => {
   const { add, run, shells, state, emit, clock } = setUp();
   const command = await add();
