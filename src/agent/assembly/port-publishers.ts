@@ -28,7 +28,7 @@ export function publisherLookup(
   let firstScan: Promise<void> | undefined;
   return async ({ host: written, port }) => {
     const host = written || 'localhost';
-    if (isThisHost(host)) await (firstScan ??= waitAtMost(clock, firstScanWaitMs, registrations.scanned));
+    if (isThisHost(host)) await (firstScan ??= waitAtMost(clock, firstScanWaitMs, registrations.attempted));
     for (const registrator of registrators()) {
       const remoteAddress = registrator.engineIdentity()?.remoteAddress;
       if (remoteAddress === undefined ? !isThisHost(host) : remoteAddress !== host) continue;

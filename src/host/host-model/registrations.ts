@@ -28,6 +28,8 @@ export class Registrations {
   readonly unconfirmed = new Map<string, string | undefined>();
   /** Resolves when {@link isScanned} becomes true. */
   readonly scanned: Promise<void>;
+  /** Resolves when each engine has been scanned or has failed to respond. */
+  readonly attempted: Promise<void>;
   /** Whether one engine has been scanned, and each other one has been scanned or has failed to respond. */
   isScanned = false;
   readonly #containers: HostContainers;
@@ -37,6 +39,7 @@ export class Registrations {
   readonly #awaitedEngines: Set<string>;
   #hasScannedEngine = false;
   #onScanned!: () => void;
+  #onAttempted!: () => void;
 
   /** @param engines the endpoints of the engines that have a registrator. */
   constructor(engines: readonly string[], containers: HostContainers, notify: (change: HostChange) => void) {
@@ -44,6 +47,7 @@ export class Registrations {
     this.#notify = notify;
     this.#awaitedEngines = new Set(engines);
     this.scanned = new Promise((resolve) => (this.#onScanned = resolve));
+    this.attempted = new Promise((resolve) => (this.#onAttempted = resolve));
     if (engines.length === 0) this.endScan('', 'scanned');
   }
 
@@ -109,6 +113,7 @@ export class Registrations {
   endScan(engine: string, result: 'scanned' | 'failed'): void {
     this.#awaitedEngines.delete(engine);
     this.#hasScannedEngine ||= result === 'scanned';
+    if (this.#awaitedEngines.size === 0) this.#onAttempted();
     if (this.isScanned || !this.#hasScannedEngine || this.#awaitedEngines.size > 0) return;
     this.isScanned = true;
     this.confirm([...this.unconfirmed].flatMap(([id, engineId]) => (engineId === undefined ? id : [])));

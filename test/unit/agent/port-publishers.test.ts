@@ -26,7 +26,7 @@ async function isPublished(host: string, { boundTo = '0.0.0.0', remoteAddress, s
   const facts = { ecsTask: {}, ecsFile: {}, container: { inContainer: false } };
   const addresses = { facts, nodeAddress: '10.0.0.1', hostAddress: { current: { ipv4: '10.0.0.2' } } };
   const config = { registrator: { ip: '10.0.0.3' } };
-  const context = { addresses, config, clock, host: { registrations: { scanned } } };
+  const context = { addresses, config, clock, host: { registrations: { attempted: scanned } } };
   const found = publisherLookup(context as never, () => [registrator as never])({ protocol: 'tcp', host, port: 8080 });
   await clock.advance(10_000);
   return (await found)?.container === 'web';

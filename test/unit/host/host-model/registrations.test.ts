@@ -95,6 +95,15 @@ test.each<[('scanned' | 'failed')[], boolean]>([
   expect([registrations.isScanned, ids()]).toEqual([isScanned, isScanned ? [] : ['db']]);
 });
 
+test('the first scan has been attempted once the last engine has failed', async () => {
+  const { registrations } = setUp(['0', '1']);
+  const state = () => Promise.race([registrations.attempted, Promise.resolve('pending')]);
+  registrations.endScan('0', 'failed');
+  expect(await state()).toBe('pending');
+  registrations.endScan('1', 'failed');
+  expect(await state()).toBeUndefined();
+});
+
 test('after the first scan, a restored port stays only until its own engine has compared it', () => {
   const { registrations, ids } = setUp();
   registrations.restorePorts([db, web]);
