@@ -126,12 +126,12 @@ export class YamuxSession {
   #batch: Uint8Array[] = [];
   #batchBytes = 0;
 
-  /** Takes ownership of `connection`. */
   /** Starts the server side of a session. The connection's event handlers keep it from being garbage collected. */
   static serve(connection: Stream, options: Omit<YamuxOptions, 'role'>): YamuxSession {
     return new YamuxSession(connection, { ...options, role: 'server' });
   }
 
+  /** Takes ownership of `connection`. */
   constructor(connection: Stream, options: YamuxOptions) {
     this.#connection = connection;
     this.#options = options;
