@@ -252,14 +252,22 @@ export const separateCauses: readonly Cause[] = [
     repair: ({ other }, command) => other.sh(command),
   },
   {
-    title: 'a program that listens only on loopback, and passes its HEALTHCHECK',
+    title: 'a port that never opens, because its program listens only on loopback',
+    call: 'avatar.virtual.consul:80',
+    code: 'check_failing',
+    says: /its port is closed: .* only at 127\.0\.0\.1, [^.]*; listen on (0\.0\.0\.0) instead\.\nMake the program listen/,
+    inject: (scene) => scene.serve('avatar', clusterPort, server(':', '127.0.0.1:80')),
+    repair: (scene, address) => scene.serve('avatar', clusterPort, server(':', `${address}:80`)),
+  },
+  {
+    title: 'a program that listens only on loopback, passes its HEALTHCHECK, and has no wait for its port',
     call: 'profile.virtual.consul:80',
     code: 'connection_refused',
     says: /is refused\. .* profile-1 listens only on 127\.0\.0\.1:80, .* ago\.\nMake it listen on (0\.0\.0\.0):80/,
     inject: (scene) =>
       scene.serve(
         'profile',
-        [...clusterPort, ...healthcheck('wget -Y off -qO- 127.0.0.1')],
+        [...clusterPort, '--label=SERVICE_CHECK_TCP=false', ...healthcheck('wget -Y off -qO- 127.0.0.1')],
         server(':', '127.0.0.1:80'),
       ),
     repair: (scene, address) => scene.serve('profile', clusterPort, server(':', `${address}:80`)),
