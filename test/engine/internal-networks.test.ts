@@ -55,6 +55,8 @@ describe.skipIf(skipReason !== undefined)('internal networks', { timeout }, () =
   /** Starts a container whose port 80 is registered as the service `name`, with its address on the network. */
   async function serve(name: string, network: string, listeningPort = '80'): Promise<void> {
     const labels = [`SERVICE_NAME=${name}`, 'SERVICE_INTERNAL=true'].map((label) => `--label=${label}`);
+    // Without this label, a port that never opens is not listed, and `doctor` tries no connection.
+    if (listeningPort !== '80') labels.push('--label=SERVICE_CHECK_TCP=false');
     const options = [`--network=${network}`, '--expose=80', ...labels];
     await host.start(`${name}-1`, ...options, 'acme/plain', 'serve', name, listeningPort);
     await host.resolve(name);
