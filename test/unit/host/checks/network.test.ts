@@ -317,7 +317,7 @@ describe('an HTTP check', () => {
   });
 
   test('an HTTP check verifies a server that offers only DHE', async () => {
-    const { cert, key } = await selfSigned('IP:127.0.0.1', generateKeyPairSync('rsa', { modulusLength: 2048 }));
+    const { cert, key } = await selfSigned('IP:127.0.0.1', 'rsa');
     const options = {
       cert,
       key,
@@ -485,11 +485,14 @@ describe('an HTTP/2 ping', () => {
 });
 
 /** Creates a self-signed certificate for `DNS:name` or `IP:address`, as PEM and as a file. */
-async function selfSigned(subjectAltName: string, keys = generateKeyPairSync('ec', { namedCurve: 'P-256' })) {
+async function selfSigned(subjectAltName: string, type: 'ec' | 'rsa' = 'ec') {
   const dir = mkdtempSync(join(tmpdir(), 'portolan-tls-'));
   cleanups.push(() => rmSync(dir, { recursive: true }));
   const [kind, name = ''] = subjectAltName.split(':');
-  const { privateKey, publicKey } = keys;
+  const { privateKey, publicKey } =
+    type === 'rsa'
+      ? generateKeyPairSync('rsa', { modulusLength: 2048 })
+      : generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const hourMs = 3_600_000;
   const cert = await makeCertificate({
     commonName: 'named.example',
