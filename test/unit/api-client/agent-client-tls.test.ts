@@ -14,7 +14,7 @@ const server = createServer(
   { cert: certificate, key, ca: authority, requestCert: true, rejectUnauthorized: false },
   (request, response) => {
     const peer = request.socket instanceof TLSSocket ? request.socket.getPeerCertificate() : undefined;
-    const peerName = peer?.subject?.CN ?? 'nobody';
+    const peerName = peer?.subject?.CN ?? 'anonymous client';
     response.end(JSON.stringify(peerName));
   },
 );
@@ -46,10 +46,10 @@ async function fetchPeerName(flags: ClientFlags, env: NodeJS.ProcessEnv = {}): P
 
 describe('over TLS', () => {
   test('a certificate from a known CA with the expected name is trusted', async () => {
-    expect(await fetchPeerName({ caFile: file('authority'), tlsServerName: 'agent.test' })).toBe('nobody');
+    expect(await fetchPeerName({ caFile: file('authority'), tlsServerName: 'agent.test' })).toBe('anonymous client');
     expect(
       await fetchPeerName({ httpAddr: address }, { CONSUL_HTTP_SSL: 'true', CONSUL_HTTP_SSL_VERIFY: 'false' }),
-    ).toBe('nobody');
+    ).toBe('anonymous client');
   });
 
   test('a certificate from an unknown CA is rejected', async () => {
