@@ -32,12 +32,10 @@ services:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
-      # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
       # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           tags_from_labels = ["traefik."]
-          name_from        = "compose-project"
           label_selector   = "${EXAMPLE_WEB_PORT:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_WEB_PORT:-true}"
         }
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]

@@ -4,7 +4,7 @@
  */
 
 /** The maximum length of a DNS label, in bytes (RFC 1035 §2.3.4). */
-const labelBytesMax = 63;
+export const dnsLabelBytesMax = 63;
 /** DNS query parsing escapes these characters with a backslash, so no query can match a name that contains one. */
 const escapedCharacters = /[();@"\\]/;
 
@@ -33,5 +33,5 @@ function labelProblem(label: string): string | undefined {
   const invalid = escapedCharacters.exec(label)?.[0] ?? /[^\x21-\x7e]/u.exec(label)?.[0];
   if (invalid !== undefined) return `it contains the character ${JSON.stringify(invalid)}`;
   const { length } = label;
-  return length > labelBytesMax ? `it has ${length} characters, and the maximum is ${labelBytesMax}` : undefined;
+  return length > dnsLabelBytesMax ? `it has ${length} characters, and the maximum is ${dnsLabelBytesMax}` : undefined;
 }

@@ -11,7 +11,7 @@ import {
   type DockerEngine,
   isUnknownContainer,
 } from '../../base/interfaces/index.ts';
-import { BoundedMap, waitAtMost } from '../../base/lib/index.ts';
+import { BoundedMap, isCreatedByCompose, waitAtMost } from '../../base/lib/index.ts';
 
 /** The timeout of one request of a search, in ms. No query waits longer. */
 const requestTimeoutMs = 3500;
@@ -24,8 +24,6 @@ const unknownLifetimeMs = 5000;
 /** The number of addresses that are remembered. Without a registrator, no event reports a stopped container. */
 const addressesMax = 4096;
 const projectLabel = 'com.docker.compose.project';
-/** Compose writes the project into the images that it builds, but these labels only into its containers. */
-const containerLabels = ['com.docker.compose.oneoff', 'com.docker.compose.container-number'];
 
 export interface HostContainer {
   readonly id: string;
@@ -148,7 +146,7 @@ export class HostContainers {
       generation,
       run: runOf(inspect),
       startedAtMs: Date.parse(State?.StartedAt ?? '') || 0,
-      project: (containerLabels.some((label) => label in labels) && labels[projectLabel]) || undefined,
+      project: (isCreatedByCompose(labels) && labels[projectLabel]) || undefined,
       networks: new Map(
         endpoints.map(({ network, IPAddress, MacAddress = '' }) => [
           network,

@@ -176,7 +176,7 @@ function explain(
       code: 'registered_under_other_name',
       severity: 'warning',
       container: container.name,
-      cause: `${subject} is the service ${name} of the Compose project ${compose.project}, and is registered as ${formatList(registered)}. With the label SERVICE_CLUSTER_PORTS, that project's containers call it as ${name}.`,
+      cause: `${subject} is the service ${name} of the Compose project ${compose.project}, and is registered as ${formatList(registered)}. That project's containers call it as ${name}, from another host only if it has the label SERVICE_CLUSTER_PORTS.`,
       remedy: `Other programs call ${inProject}.`,
       step: { intro: 'To test a call, run', command: commandLine('portolan doctor', {}, [inProject]) },
     };

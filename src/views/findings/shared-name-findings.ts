@@ -1,4 +1,4 @@
-/** Finds the names that several Compose projects or ECS clusters use, so that a call reaches any of them. */
+/** Finds the names that several Compose projects, ECS clusters or Traefik routers use, so that a call reaches any of them. */
 import { ecsClusterOf, readServiceMeta } from '../../base/lib/index.ts';
 import type { NodeService } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
@@ -11,25 +11,40 @@ export function calledNamesOf({ Service, Meta }: Pick<NodeService, 'Service' | '
   return [Service, readServiceMeta(Meta).baseName ?? []].flat().map((name) => name.toLowerCase());
 }
 
+type Service = Pick<NodeService, 'Tags' | 'Meta'>;
+
+/** Returns the first Traefik router of a container outside Compose and ECS. Only that tells it from a replica. */
+export function routerOf({ Tags, Meta }: Service): string | undefined {
+  const { container, project } = readServiceMeta(Meta);
+  if (container === undefined || project !== undefined || ecsClusterOf(Meta) !== undefined) return undefined;
+  return (Tags ?? []).flatMap((tag) => /^traefik\.\w+\.routers\.([^.]+)\./.exec(tag)?.[1] ?? []).sort()[0];
+}
+
 /** A kind of group whose services are unrelated to those of another group. */
 interface OwnerKind {
   readonly plural: string;
-  readonly ownerOf: (meta: NodeService['Meta']) => string | undefined;
+  readonly ownerOf: (service: Service) => string | undefined;
   readonly remedy: string;
 }
 
 const composeProjects: OwnerKind = {
   plural: 'Compose projects',
-  ownerOf: (meta) => readServiceMeta(meta).project,
-  remedy: 'Give each project its own SERVICE_NAME, or use SERVICE_CLUSTER_PORTS without SERVICE_NAME.',
+  ownerOf: ({ Meta }) => readServiceMeta(Meta).project,
+  remedy: 'Give each project its own SERVICE_NAME, or use the default names of the agent, which include the project.',
+};
+
+const traefikRouters: OwnerKind = {
+  plural: 'containers of the Traefik routers',
+  ownerOf: routerOf,
+  remedy: 'Give the containers of each router their own SERVICE_NAME.',
 };
 
 function ecsClustersOf(instances: readonly Instance[]): OwnerKind {
   const scopes = new Set(instances.flatMap(({ Service }) => ecsClusterOf(Service.Meta)?.scope ?? []));
   return {
     plural: 'ECS clusters',
-    ownerOf(meta) {
-      const cluster = ecsClusterOf(meta);
+    ownerOf({ Meta }) {
+      const cluster = ecsClusterOf(Meta);
       return cluster && (scopes.size > 1 ? `${cluster.scope}:${cluster.name}` : cluster.name);
     },
     remedy: "Give each cluster's tasks their own SERVICE_NAME in dockerLabels.",
@@ -38,12 +53,12 @@ function ecsClustersOf(instances: readonly Instance[]): OwnerKind {
 
 /** The findings are warnings, because the cluster may have worked this way for a long time. */
 export function sharedNameFindings(instances: readonly Instance[]): Finding[] {
-  return [composeProjects, ecsClustersOf(instances)].flatMap((kind) => findingsOfKind(kind, instances));
+  return [composeProjects, ecsClustersOf(instances), traefikRouters].flatMap((kind) => findingsOfKind(kind, instances));
 }
 
 function findingsOfKind({ plural, ownerOf, remedy }: OwnerKind, instances: readonly Instance[]): Finding[] {
   const uses = instances.flatMap(({ Node, Service }) => {
-    const owner = ownerOf(Service.Meta);
+    const owner = ownerOf(Service);
     if (owner === undefined) return [];
     const use = {
       owner,

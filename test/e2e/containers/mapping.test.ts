@@ -46,23 +46,16 @@ test('a container that Nomad started is not registered', async () => {
   });
 });
 
-test('Compose services of different projects that get the same service name cause a warning until one of them is removed', async () => {
-  const start = (name: string, project: string): Promise<unknown> => {
+test('Compose services with the same image are named after their projects', async () => {
+  for (const [name, project] of [
+    ['blog-1', 'blog'],
+    ['blog-2', 'blog'],
+    ['wiki-1', 'wiki'],
+  ] as const) {
     const labels = { 'com.docker.compose.project': project, 'com.docker.compose.service': 'web' };
-    return host.register(`host:${name}:80`, unchecked(name, labels));
-  };
-  const notesOf = async (name: string): Promise<string> => (await host.explain(name)).notes.join();
-  await start('blog-1', 'blog');
-  await start('blog-2', 'blog');
-  expect(await notesOf('blog-2')).toBe('');
-
-  await start('wiki-1', 'wiki');
-  await waitUntil('the first warning', async () => (await notesOf('blog-1')).includes('Compose service wiki/web'));
-  await waitUntil('the log line', () =>
-    /WARN.*"nginx" is shared with the Compose service blog\/web/.test(host.agent.log),
-  );
-  host.engine.remove('wiki-1');
-  await waitUntil('the warning to end', async () => (await notesOf('blog-1')) === '');
+    await host.register(`host:${name}:80`, unchecked(name, labels));
+    expect(await host.explain(name)).toMatchObject({ services: [{ name: `${project}-web` }], notes: [] });
+  }
 });
 
 test.each<[string, (socket: Socket) => void, string, string]>([

@@ -14,7 +14,11 @@ beforeAll(async () => {
     const engine = await MockEngine.start();
     engines.push(engine);
     const retry_join = agents.map(({ ports }) => `127.0.0.1:${ports.serf_lan}`);
-    const config = { node_name: mode, retry_join, registrator: { enabled: true, ip: '192.0.2.10' } };
+    const config = {
+      node_name: mode,
+      retry_join,
+      registrator: { enabled: true, ip: '192.0.2.10', tags_from_labels: ['traefik.'] },
+    };
     agents.push(await TestAgent.start({ mode, config, env: { DOCKER_HOST: engine.host } }));
   }
 });
@@ -33,7 +37,12 @@ test('ps and doctor name the projects that share a name on two hosts, unless bot
   const run = (host: number, project: string, name: string, labels = {}): void => {
     const compose = { 'com.docker.compose.project': project, 'com.docker.compose.service': name };
     const ports = { 80: 8000 + host, ...(name === 'queue' && { 81: 9000 + host }) };
-    engines[host]!.run({ name: `${project}-${name}`, image: name, ports, labels: { ...compose, ...labels } });
+    engines[host]!.run({
+      name: `${project}-${name}`,
+      image: name,
+      ports,
+      labels: { ...compose, SERVICE_NAME: name, ...labels },
+    });
   };
   const declared = { SERVICE_SHARED_NAME: 'true' };
   for (const [host, project] of ['shop', 'blog'].entries()) {
@@ -80,6 +89,21 @@ test("doctor warns if a name covers both a service and a port of another host's 
     ['doctor', '-metadata=never'],
     ['doctor', '-cluster'],
   ]) {
+    const { code } = await waitUntil(`the warning of ${args.join(' ')}`, async () => {
+      const result = await cli(...args);
+      return result.text.includes(warning) && result;
+    });
+    expect(code).toBe(0);
+  }
+});
+
+test('ps and doctor name the Traefik routers whose containers share the name of their image', async () => {
+  for (const [index, router] of ['docs', 'docs', 'status'].entries()) {
+    const labels = { [`traefik.http.routers.${router}.rule`]: `Host(\`${router}\`)` };
+    engines[index % 2]!.run({ name: `${router}-${index}`, image: 'httpd', ports: { 80: 7000 + index }, labels });
+  }
+  const warning = 'Traefik routers docs (on client and server) and status (on server) share the name httpd';
+  for (const args of [['ps'], ['doctor', '-metadata=never'], ['doctor', '-cluster']]) {
     const { code } = await waitUntil(`the warning of ${args.join(' ')}`, async () => {
       const result = await cli(...args);
       return result.text.includes(warning) && result;

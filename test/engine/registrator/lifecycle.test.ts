@@ -180,7 +180,7 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
     expect(results.filter(({ Status }) => Status !== 'passing')).toEqual([]);
   });
 
-  test('ps marks label mistakes and merged names, but not private ports', async ({ expect }) => {
+  test('ps marks label mistakes, but neither private ports nor Compose services with one image', async ({ expect }) => {
     const compose = (service: string): string[] => [
       '-l',
       'com.docker.compose.project=air',
@@ -192,10 +192,15 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
       fixture.run('private', '-p', '7104:80', '-l', 'SERVICE_NAME=private', 'acme/two'),
       ...['flower', 'scheduler'].map((name) => fixture.run(name, '-p', '80', ...compose(name), 'acme/one')),
     ]);
-    await Promise.all([untilInDns('one', 3), untilInDns('private', 1)]);
+    await Promise.all([
+      untilInDns('one', 1),
+      untilInDns('air-flower', 1),
+      untilInDns('air-scheduler', 1),
+      untilInDns('private', 1),
+    ]);
     const { stdout } = await cli('ps');
     expect(stdout).toMatch(/typo .*\n.*warning: label SERVICE_7103_NAME: 7103 is the host port/);
-    expect(stdout).toMatch(/warning: the service name "one" is shared with the Compose service air\//);
+    expect(stdout.match(/warning/g)).toHaveLength(1);
     expect(stdout).not.toContain('443/tcp');
     expect(await cli('ps private')).toMatchObject({ code: 0 });
   });

@@ -1,7 +1,7 @@
 // Tests the verdict and the exit code of `doctor` against a fake agent.
 import { expect, test } from 'vitest';
 import { consulServerTags } from '../../../src/cluster/gossip/index.ts';
-import { healthStartingNote, sharedNameNotePrefix } from '../../../src/base/lib/index.ts';
+import { healthStartingNote } from '../../../src/base/lib/index.ts';
 import { memberStatus } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome, run } from '../../helpers/components/cli.ts';
 import { sampleResponses } from './host-sample.ts';
@@ -112,28 +112,6 @@ test("doctor repeats the registrator's warning about a running container, and st
     /db on host-1 is misconfigured\. Port 5432 is published, so it is not private\.\n.*portolan ps db/,
   );
   expect(stdout).not.toContain('The container old');
-});
-
-test('the text of doctor has one warning for each shared name, and the JSON one for each container', async () => {
-  const sharing = (name: string, service: string, ...others: readonly string[]) => ({
-    name,
-    services: [{ name: service }],
-    warnings: [`${sharedNameNotePrefix(service)} the Compose service other/${name}`, ...others],
-  });
-  const { self, ...host } = sampleResponses([
-    ...['a', 'b', 'c'].map((name) => sharing(name, 'node')),
-    sharing('d', 'node', 'port 5432 is published'),
-    sharing('e', 'busybox'),
-  ]);
-  const responses = {
-    ...Object.fromEntries(Object.entries(host).map(([name, json]) => [name, { json }])),
-    self: { json: { ...self, Config: { ...self.Config, Server: true } } },
-  };
-  const warned = (output: string) => Array.from(output.matchAll(/(\w+) on host-1 is misconfigured/g), ([, it]) => it);
-  const { stdout } = await doctor(responses);
-  expect(warned(stdout)).toEqual(['a', 'd', 'e']);
-  expect(stdout).toContain('other/a. The same applies to b and c.');
-  expect(warned((await doctor(responses, '-format=json')).stdout)).toEqual(['a', 'b', 'c', 'd', 'e']);
 });
 
 test('doctor counts the failing services and containers of its host, and still succeeds', async () => {

@@ -116,7 +116,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
       'The name of the Parameter Store parameter that holds the cluster secret. Setting it also blocks the instance role for tasks. By default, the agent is not secured.',
     PORTOLAN_RUN:
       'With `user-data` (default), the script starts the agent. With `daemon`, it only prepares the instance for a daemon service.',
-    PORTOLAN_NAME_FROM: 'The value of `registrator.name_from`, such as `ecs-family`. The default is `image`.',
+    PORTOLAN_NAME_FROM:
+      'The value of `registrator.name_from`, such as `image`. By default, services are named after the family of their task.',
     PORTOLAN_READY_TIMEOUT:
       'The time in seconds that the script waits for the agent, and in a stack also for ECS. The default is 300.',
     PORTOLAN_TASK_DNS:

@@ -38,7 +38,6 @@ export function ecsTaskDefaults({ name, id }: EcsTaskNode, isServer: boolean, gi
       enabled: true,
       ...(hosts.length === 0 ? { docker_hosts: [ecsTaskEndpoint] } : {}),
       hostname: name,
-      name_from: 'ecs-family',
       deregister_on_stop: given.registrator?.drain_on_stop !== false,
     },
   };

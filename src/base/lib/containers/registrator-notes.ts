@@ -41,9 +41,6 @@ export const labelSuggestion = (label: string): string => `did you mean ${label}
 /** Returns whether a note suggests a label that sets the service's name. */
 export const suggestsNameLabel = (note: string): boolean => /[._]name\?/i.test(note);
 
-/** The first words of the warning about a default name that different applications have. */
-export const sharedNameNotePrefix = (name: string): string => `the service name "${name}" is shared with`;
-
 /** The first words of the note about a check whose target is on a bridge that the agent is not attached to. */
 export const separateNetworkNotePrefix = 'the agent is not attached to the network';
 

@@ -7,6 +7,12 @@ export interface Workload {
   readonly taskTemplate?: string;
 }
 
+/** Compose writes the project into the images that it builds, but these labels only into its containers. */
+const composeContainerLabels = ['com.docker.compose.oneoff', 'com.docker.compose.container-number'];
+
+export const isCreatedByCompose = (labels: Readonly<Record<string, string>>): boolean =>
+  composeContainerLabels.some((label) => label in labels);
+
 export const isSameComposeService = ({ compose: a }: Workload, { compose: b }: Workload): boolean =>
   a !== undefined && a.project === b?.project && a.service === b.service;
 

@@ -41,6 +41,7 @@ export const compare = command({
   summary: 'Show what would change if Portolan replaced gliderlabs/registrator',
   description: [
     'Compares the services that are registered with the agent with those that Portolan would register for the containers on this host. It changes nothing. Each difference is listed with its cause and with the setting that preserves the current behavior. Pass a suggested flag to this command to verify that it removes the difference.',
+    'Services without SERVICE_NAME get the default names of the agent. If you keep your agent and use "portolan registrator", pass -name-from=image.',
     "The exit code is 0 if clients would see no difference, 1 if they would, and 2 if the agent or the Docker daemon is unreachable. The comparison ignores tag order, weights, Portolan's ownership metadata and the check settings that gliderlabs/registrator copies into the metadata.",
   ],
   usageExitCode: exitCodes.unreachable,
@@ -62,7 +63,8 @@ export const compare = command({
     try {
       expectNoArgs(args);
       const json = wantsJson(values.format);
-      const { hostAddress, ...context } = await createRegistratorContext(values, io.env, logger);
+      const asAgent = { ...values, 'name-from': values['name-from'] ?? ['application'] };
+      const { hostAddress, ...context } = await createRegistratorContext(asAgent, io.env, logger);
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });
       const agent = createHttpBackend(client());

@@ -114,7 +114,7 @@ export const ps = command({
       writeJson(io, toJsonRows(lines, deployed));
     } else {
       const services = lines.flatMap(({ service, meta = {} }) =>
-        service ? { Service: service.name, Meta: meta } : [],
+        service ? { Service: service.name, Tags: service.tags, Meta: meta } : [],
       );
       const [cluster, sharedNames] = await Promise.all([
         target === undefined ? [] : clusterAvailability(client(), lines),

@@ -25,7 +25,7 @@ export const registratorExplain = command({
   summary: 'Explain how containers are mapped to services',
   description: [
     "Shows the services that are registered for one container or for all containers, the source of each name, address, tag and check, and how to register skipped ports. By default, the command queries the running agent, so the result reflects the agent's settings.",
-    'If you pass registrator flags, or if no agent with the registrator enabled is reachable, the command performs a dry run with the given flags. It never registers anything.',
+    'If you pass registrator flags, or if no agent with the registrator enabled is reachable, the command performs a dry run with the given flags. It never registers anything. A dry run names services as "portolan registrator" does; pass -name-from=application for the default names of the agent.',
   ],
   flags: { ...mappingFlags, ...clientFlags, ...formatFlag },
   async run({ io, values, args, client }) {

@@ -1,8 +1,14 @@
-/** Compares the Compose projects, ECS clusters and volumes of this host's services with those of their instances on all hosts. */
+/** Compares the Compose projects, ECS clusters, Traefik routers and volumes of this host's services with those of their instances on all hosts. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import { ConcurrencyLimiter, ecsClusterOf, readServiceMeta } from '../../../base/lib/index.ts';
 import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
-import { calledNamesOf, type Finding, separateVolumeFindings, sharedNameFindings } from '../../../views/index.ts';
+import {
+  calledNamesOf,
+  type Finding,
+  routerOf,
+  separateVolumeFindings,
+  sharedNameFindings,
+} from '../../../views/index.ts';
 
 /** The time limit of all lookups, in ms. It is short, because `ps` must stay useful while the servers are down. */
 const timeoutMs = 2_000;
@@ -14,11 +20,11 @@ const concurrentMax = 8;
 /** A name that cannot be looked up in time is not reported. The agent's problems then show the cause. */
 export async function findSharedNames(
   agent: AgentClient,
-  services: readonly Pick<NodeService, 'Service' | 'Meta'>[],
+  services: readonly Pick<NodeService, 'Service' | 'Tags' | 'Meta'>[],
 ): Promise<readonly Finding[]> {
-  const comparable = services.filter(({ Meta }) => {
-    const { project, volumes } = readServiceMeta(Meta);
-    return (project ?? volumes ?? ecsClusterOf(Meta)) !== undefined;
+  const comparable = services.filter((service) => {
+    const { project, volumes } = readServiceMeta(service.Meta);
+    return (project ?? volumes ?? ecsClusterOf(service.Meta) ?? routerOf(service)) !== undefined;
   });
   // Only DNS labels are looked up, because another name from a label, such as `../x`, could select another endpoint.
   const names = [...new Set(comparable.flatMap(calledNamesOf))].filter((name) => /^[\w-]+$/.test(name));

@@ -4,6 +4,7 @@
  */
 import type { RegisteredService } from '../backend-interface.ts';
 import { containerName } from '../container/container-facts.ts';
+import { variableNameOf } from '../container/value-origin.ts';
 import { flagSetting, labelSetting } from '../mapping/decisions.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';
 import { parseDefaultId } from '../mapping/ownership-metadata.ts';
@@ -42,7 +43,8 @@ export function describeNewService(entry: DesiredEntry, registrations: Registrat
     pairs.length > 0 &&
     pairs.every((pair) => isNamed(pair.service)) &&
     unmatched.every(({ id }) => parseDefaultId(id) === undefined);
-  if (!isNamed(service) && areAllNamed) {
+  // `-explicit` also accepts a port that a label declares.
+  if (!isNamed(service) && !service.isDeclared && areAllNamed) {
     const because = "only containers with a SERVICE_NAME are registered, which matches registrator's -explicit flag";
     return { ...mismatch, because, set: [flagSetting('explicit', 'true'), ...ignore] };
   }
@@ -51,10 +53,8 @@ export function describeNewService(entry: DesiredEntry, registrations: Registrat
   return { ...mismatch, because, set: ignore };
 }
 
-/** Returns whether the explanation of the service's name refers to `SERVICE_NAME` or `SERVICE_<port>_NAME`. */
-function isNamed({ origins: { name: origin } }: DesiredService): boolean {
-  return 'name' in origin ? /\bSERVICE_\w*NAME\b/i.test(origin.name) : origin.kind === 'shared-family';
-}
+/** Returns whether a label or a variable has set the service's name. */
+const isNamed = ({ origins }: DesiredService): boolean => variableNameOf(origins.name) !== undefined;
 
 /**
  * Returns whether an IGNORE label can exclude this service without affecting any registered service. The label covers

@@ -10,7 +10,7 @@ import { commandLine } from '../../../base/lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { containerName } from '../container/container-facts.ts';
 import { flagSetting } from '../mapping/decisions.ts';
-import type { DesiredService } from '../mapping/definition/desired-service.ts';
+import { type DesiredService, mayHaveHadName } from '../mapping/definition/desired-service.ts';
 import { ownershipOf, parseDefaultId } from '../mapping/ownership-metadata.ts';
 import type { Settings } from '../mapping/option-validation.ts';
 import type { DryRun, MappedContainer } from './dry-run.ts';
@@ -239,7 +239,8 @@ function classifyLeftover(
   const isExactDuplicate =
     id !== undefined &&
     original?.service.id === `${settings.hostname}${existing.id.slice(id.host.length)}` &&
-    isSameEndpoint(existing, original.service.definition);
+    mayHaveHadName(original.service, existing.name) &&
+    isSameEndpoint(existing, { ...original.service.definition, name: existing.name });
   const leftover = {
     existing,
     container: running === undefined ? '' : containerName(running.inspect),

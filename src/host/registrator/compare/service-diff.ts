@@ -95,25 +95,26 @@ function diffName({ service, existing }: ServicePair, { naming }: Settings): Mis
   const decision = decisionOf(service, 'name');
   const suffix = `-${containerPortOf(service)}`;
   const isSuffix = existing.name === `${name}${suffix}` || name === `${existing.name}${suffix}`;
-  const origin = service.origins.name;
-  // The labels of Compose, Swarm and ECS have reverse-DNS names.
-  const isFromOrchestrator = origin.kind === 'label' && origin.name.startsWith('com.');
   const set = [
     ...(isSuffix && naming !== 'compatible' ? [flagSetting('naming', 'compatible')] : []),
-    ...(isFromOrchestrator ? [flagSetting('nameFrom', 'image')] : []),
+    ...(existing.name === service.nameFromImage ? [flagSetting('nameFrom', 'image')] : []),
     ...labelsWith(decision, existing.name),
   ];
   return [{ what: 'name', registered: existing.name, portolan: name, because: decision.because, set }];
 }
 
+/** Returns the network on which the container has this address. */
+function networkWith({ inspect }: MappedContainer, address: string): string | undefined {
+  if (address === '') return undefined;
+  const networks = Object.entries(inspect.NetworkSettings?.Networks ?? {});
+  return networks.find(([, each]) => [each?.IPAddress, each?.GlobalIPv6Address].includes(address))?.[0];
+}
+
 function diffEndpoint({ mapped, service, existing }: ServicePair): Mismatch[] {
   const { address = '', port = 0, taggedAddresses } = service.definition;
   const prefix = prefixOf(mapped, service);
-  const containerAddresses = Object.values(mapped.inspect.NetworkSettings?.Networks ?? {}).flatMap((network) =>
-    [network?.IPAddress, network?.GlobalIPv6Address].filter((each) => each !== undefined && each !== ''),
-  );
   const isInternal = (candidate: string, candidatePort: number): boolean =>
-    containerAddresses.includes(candidate) && candidatePort === containerPortOf(service);
+    networkWith(mapped, candidate) !== undefined && candidatePort === containerPortOf(service);
   const internal = isInternal(existing.address, existing.port);
   const decision = decisionOf(service, 'address');
   const portolanReason = `Portolan: ${decision.because}`;
@@ -124,6 +125,12 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Mismatch[] {
     const set = [flagSetting('internal', String(internal)), labelSetting(`${prefix}INTERNAL`, String(internal))];
     const [registered, portolan] = [formatHostPort(existing.address, existing.port), formatHostPort(address, port)];
     return [{ what: 'address', registered, portolan, because, set }];
+  }
+  const network = networkWith(mapped, existing.address);
+  if (internal && service.hasOwnAddress && network !== networkWith(mapped, address)) {
+    const because = `the service is registered with the container's address on the network ${network}; ${portolanReason}`;
+    const set = [labelSetting(`${prefix}NETWORK`, network)];
+    return [{ what: 'address', registered: existing.address, portolan: address, because, set }];
   }
   const mismatches: Mismatch[] = [];
   // If a label chose the address, the `-ip` flag is not suggested, because the label takes precedence over it.
@@ -137,7 +144,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Mismatch[] {
     if (existing.address === '') {
       const because = `the service is registered without an address, so clients use the node's address; ${portolanReason}`;
       mismatches.push({ ...mismatch, because, set: [] });
-    } else if (containerAddresses.includes(existing.address)) {
+    } else if (network !== undefined) {
       const because = `registrator combined the container's address with the host port, which is unreachable; ${portolanReason}`;
       mismatches.push({ ...mismatch, because, set: [labelSetting(`${prefix}IP`, existing.address)] });
     } else {

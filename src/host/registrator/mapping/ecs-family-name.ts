@@ -7,13 +7,11 @@ import { type ContainerFacts, ecsLabels, labelsOf } from '../container/container
 import type { Settings } from './option-validation.ts';
 import { registersGivenName, type TaskContainer, taskContainerOf } from './ecs-task-container.ts';
 import { type ContainerPort, parsePortList } from '../container/container-port.ts';
-import { detected, type ValueOrigin } from '../container/value-origin.ts';
 import { isPauseOf } from './ports/unpublished-reasons.ts';
 
 export interface DefaultName {
   readonly name: string;
   readonly because: string;
-  readonly origin: ValueOrigin;
   /** The task's family, if it is an alias of this name. */
   readonly familyAlias?: string;
   /** The task's family, if the name has a port suffix although the task definition has only this port. */
@@ -49,12 +47,11 @@ function nameInTask(
   suffixPort: ContainerPort | undefined,
 ): DefaultName {
   const own = taskContainerOf(facts.inspect, settings);
-  const plain = { name: family, because: 'family of the ECS task definition', origin: detected };
+  const plain = { name: family, because: 'family of the ECS task definition' };
   if (own.name === '') return plain;
-  const qualified = (reason: string, origin: ValueOrigin): DefaultName => ({
+  const qualified = (reason: string): DefaultName => ({
     name: `${family}-${own.name.toLowerCase()}`,
     because: `ECS family and container name, because ${reason}`,
-    origin,
   });
   const others = (facts.siblings ?? []).map((each) => taskContainerOf(each, settings));
   const unnamed = others.filter(({ usesDefaultName }) => usesDefaultName);
@@ -63,19 +60,15 @@ function nameInTask(
 
   // A task whose only service is Fluent Bit collects the logs of other tasks.
   if (own.isFireLens || (own.resemblesLogRouter && (!requestsPort || unnamed.length > 0))) {
-    return qualified('it is a log router', detected);
+    return qualified('it is a log router');
   }
   if (labelled.length > 0 && (suffixPort === undefined || unnamed.length > 0)) {
-    const other = labelled[0]!.name;
-    const name = qualified(`a label gives the family's name to the container ${other}`, {
-      kind: 'task-container',
-      name: other,
-    });
+    const name = qualified(`a label gives the family's name to the container ${labelled[0]!.name}`);
     return unnamed.length === 0 && !isFamilyTaken(family, facts, settings) ? { ...name, familyAlias: family } : name;
   }
   if (unnamed.length === 0) return plain;
 
-  const shared = qualified('several containers of the task register without SERVICE_NAME', { kind: 'shared-family' });
+  const shared = qualified('several containers of the task register without SERVICE_NAME');
   const main = mainContainers([own, ...unnamed], facts);
   if (!main.includes(own) || own.givenNames.includes(family)) return shared;
   if (main.length === 1) return { ...shared, familyAlias: family };

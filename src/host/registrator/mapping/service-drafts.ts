@@ -8,9 +8,9 @@ import { detected, type ValueOrigin } from '../container/value-origin.ts';
 import type { EffectiveVariables } from '../labels/parse.ts';
 import type { ServiceLocation } from './addresses/service-location.ts';
 import type { ContainerInputs } from './container-inputs.ts';
-import { type Decision, flagSetting, labelSetting, type Setting } from './decisions.ts';
+import { type Decision, labelSetting } from './decisions.ts';
 import type { ServiceDraft } from './definition/definition-inputs.ts';
-import { type ChosenName, orchestratorName } from './naming.ts';
+import type { ChosenName } from './naming.ts';
 import type { ServicePort } from './service-candidate.ts';
 import { unique } from './tag-parsing.ts';
 
@@ -77,17 +77,18 @@ function familyAliases(endpoint: Endpoint, takenNames: readonly string[]): reado
   return aliases;
 }
 
-export function draftOf(inputs: ContainerInputs, service: NamedService): ServiceDraft {
+export function draftOf(service: NamedService): ServiceDraft {
   const { endpoint, kind, name, suffix, because, origin } = service;
   const { candidate, binding, applied, located, chosenName, mainId } = endpoint;
   const isAlias = kind !== 'main' && kind !== 'additional';
   const id = kind === 'main' ? mainId.id : `${mainId.id}:${name}`;
-  const nameSettings = isAlias ? [labelSetting('SERVICE_ALIAS', name)] : settingsForName(inputs, service);
+  const nameSettings = [labelSetting(isAlias ? 'SERVICE_ALIAS' : labelFor(endpoint, 'NAME'), name)];
   return {
     candidate,
     binding,
     name,
     nameOrigin: origin,
+    nameFromImage: kind === 'main' ? chosenName.nameFromImage : undefined,
     baseName: suffix === '' ? undefined : name.slice(0, -suffix.length),
     shortName: isAlias ? undefined : chosenName.shortName,
     id,
@@ -115,20 +116,6 @@ function locationDecisions({ candidate, located }: Endpoint): readonly Decision[
   return [
     { what: 'address', value: located.address, because: located.because, set: [located.setting] },
     { what: 'port', value: String(located.port), because: located.portBecause, set: portSettings },
-  ];
-}
-
-/** Suggests the name from Compose, Swarm or ECS if it differs from the default name, and otherwise the current name. */
-function settingsForName({ facts, settings }: ContainerInputs, { endpoint, name }: NamedService): readonly Setting[] {
-  const label = labelFor(endpoint, 'NAME');
-  const hasDefaultName = endpoint.chosenName.shortName === undefined && endpoint.applied.nonEmpty('name') === undefined;
-  const orchestrated = hasDefaultName ? orchestratorName(facts) : undefined;
-  const usesFamily = orchestrated?.source === 'ecs' && settings.nameFrom.includes('ecs-family');
-  if (orchestrated === undefined || orchestrated.name === name || usesFamily) return [labelSetting(label, name)];
-  const { source } = orchestrated;
-  return [
-    labelSetting(label, orchestrated.name),
-    flagSetting('nameFrom', source, `uses the ${source} name for all containers`),
   ];
 }
 

@@ -6,7 +6,6 @@ import { shortId } from '../container/container-facts.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';
 import type { Mapping } from '../mapping/map-container.ts';
 import { ContainerNotes } from '../container/container-notes.ts';
-import { ComposeNameCollisions } from '../mapping/compose-name-collisions.ts';
 import type { RegistratorOptions } from '../options/options.ts';
 import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
 import { DefaultIdPriority, usesAnyId } from './default-id-priority.ts';
@@ -33,7 +32,6 @@ export class ContainerServices {
   readonly #writer: BackendWriter;
   readonly #claims = new ServiceIdClaims();
   readonly #defaultIds = new DefaultIdPriority();
-  readonly #nameCollisions = new ComposeNameCollisions((id) => this.#deps.enqueue(id, false));
 
   constructor(deps: ContainerServicesDeps) {
     this.#deps = deps;
@@ -109,7 +107,6 @@ export class ContainerServices {
       for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
     }
     this.#writer.pruneCheckUpdates(record.id, []);
-    this.#nameCollisions.remove(record.id);
     this.#defaultIds.update(record.id, []);
   }
 
@@ -203,7 +200,6 @@ export class ContainerServices {
     this.#writer.pruneCheckUpdates(record.id, mapping.services);
     const notes = new ContainerNotes();
     notes.addAll(found);
-    notes.addAll(this.#nameCollisions.update(record.id, record.inspect, mapping.services));
     const problems = [...mapping.notes, ...notes.list()];
     record.problems = { notes: problems, warnings: [...mapping.warnings, ...notes.warnings()] };
     this.#report(record, mapping, problems);

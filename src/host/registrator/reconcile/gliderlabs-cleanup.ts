@@ -2,6 +2,7 @@
 import type { Logger } from '../../../base/interfaces/index.ts';
 import { messageOf } from '../../../base/lib/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
+import { type DesiredService, mayHaveHadName } from '../mapping/definition/desired-service.ts';
 import type { BackendWriter } from './backend-writer.ts';
 import { leftoverContainer, ownershipOf, parseDefaultId } from '../mapping/ownership-metadata.ts';
 
@@ -11,6 +12,7 @@ interface LeftoverDeps {
   readonly engineIds: ReadonlySet<string>;
   readonly logger: Logger;
   readonly isClaimed: (serviceId: string) => boolean;
+  readonly servicesOf: (containerId: string) => readonly DesiredService[];
 }
 
 /**
@@ -36,15 +38,18 @@ export async function removeLeftovers(deps: LeftoverDeps): Promise<void> {
 
 /**
  * If this service duplicates one of this engine's services, returns the container name from its ID. A duplicate has the
- * same name, address and port, and its ID differs only in the host name.
+ * same address and port, the same name or that of the image, and its ID differs only in the host name.
  */
 function duplicatedContainer(
   { id, name, address, port }: RegisteredService,
-  { writer, hostname, engineIds }: LeftoverDeps,
+  { writer, hostname, engineIds, servicesOf }: LeftoverDeps,
 ): string | undefined {
   const parsed = parseDefaultId(id);
   if (parsed === undefined) return undefined;
   const own = writer.cache.get(`${hostname}${id.slice(parsed.host.length)}`);
-  if (own === undefined || !engineIds.has(ownershipOf(own)?.engine ?? '')) return undefined;
-  return own.name === name && own.address === address && own.port === port ? parsed.container : undefined;
+  const owner = own && ownershipOf(own);
+  if (own === undefined || owner === undefined || !engineIds.has(owner.engine)) return undefined;
+  const hasName =
+    own.name === name || servicesOf(owner.container).some((each) => each.id === own.id && mayHaveHadName(each, name));
+  return hasName && own.address === address && own.port === port ? parsed.container : undefined;
 }

@@ -4,7 +4,7 @@
  */
 import { commandLine } from '../../../base/lib/index.ts';
 import type { ForeignKey, RegisteredService, IdOwners } from '../backend-interface.ts';
-import type { DesiredService } from '../mapping/definition/desired-service.ts';
+import { type DesiredService, mayHaveHadName } from '../mapping/definition/desired-service.ts';
 import { ownershipOf } from '../mapping/ownership-metadata.ts';
 
 export interface WriterIdentity {
@@ -73,9 +73,9 @@ function mayReplace(service: DesiredService, existing: RegisteredService, writer
  * container's default service ID, or a port that the engine reports for it.
  */
 function isLeftover(service: DesiredService, existing: RegisteredService, acceptsAnyAddress: boolean): boolean {
-  const { name, address, port } = service.definition;
+  const { address, port } = service.definition;
   if (service.hasDefaultId) return true;
-  if (!service.hasOwnPort || existing.name !== name || existing.port !== port) return false;
+  if (!service.hasOwnPort || !mayHaveHadName(service, existing.name) || existing.port !== port) return false;
   return acceptsAnyAddress || (service.hasOwnAddress && existing.address === address);
 }
 

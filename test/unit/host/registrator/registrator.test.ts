@@ -983,16 +983,6 @@ test('a registration keeps the check of maintenance mode, which Consul would oth
   expect(register.mock.lastCall?.[2]?.keep).toEqual([`_service_maintenance:${web}`]);
 });
 
-test('containers with different Traefik routers get a warning if they share a default name', async () => {
-  const h = await host();
-  for (const name of ['shop', 'blog']) h.run(name, { labels: { [`traefik.http.routers.${name}.rule`]: name } });
-  await h.settle();
-  const { containers } = await h.registrator.explain('shop');
-  expect(containers[0]?.warnings).toEqual([
-    expect.stringContaining('shared with the container of the Traefik router blog'),
-  ]);
-});
-
 test.each([
   ['hangs', () => new Promise<never>(() => {}), 'did not respond'],
   ['fails', () => Promise.reject(new EngineError('layer does not exist', 500)), 'layer does not exist'],

@@ -16,6 +16,8 @@ export interface ContainerContext extends ContainerInputs {
 export interface ServiceDraft extends ServicePort {
   readonly name: string;
   readonly nameOrigin: ValueOrigin;
+  /** The name that `name_from = "image"` gives, if that setting decides. */
+  readonly nameFromImage: string | undefined;
   /** The name without its port suffix, if it has one. */
   readonly baseName: string | undefined;
   /** The name by which the containers of its Compose project call the service on other hosts, if they can. */

@@ -22,10 +22,12 @@ export interface DesiredService {
   };
   /** Whether the ID is `<host name>:<container name>:<port>`, which no other container has. */
   readonly hasDefaultId: boolean;
-  /** Whether the name is derived from the image or the orchestrator because no label sets it. */
-  readonly hasDefaultName: boolean;
+  /** The name that gliderlabs/registrator and `name_from = "image"` give the service, unless a label decides its name. */
+  readonly nameFromImage: string | undefined;
   /** Whether the engine reports the port. It is false if only a label declares the port. */
   readonly hasOwnPort: boolean;
+  /** Set if a label such as `SERVICE_PORT` asks for the port. */
+  readonly isDeclared?: true;
   /** Whether the address is the one that the registrator detected. It is false if only a label provides the address. */
   readonly hasOwnAddress: boolean;
   /** Set if the agent's table can translate the service straight to its container. */
@@ -35,3 +37,7 @@ export interface DesiredService {
   /** Set if the registered port belongs to Swarm's routing mesh. */
   readonly isRoutingMesh?: true;
 }
+
+/** Returns whether an earlier registrator may have given the service this name. */
+export const mayHaveHadName = ({ definition, nameFromImage }: DesiredService, name: string): boolean =>
+  name === definition.name || name === nameFromImage;

@@ -20,6 +20,7 @@ import {
 } from '../../../../helpers/components/registrator.ts';
 
 const web: ContainerSpec = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
+const inShop = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'front' };
 
 /** Builds a service without ownership metadata, as gliderlabs/registrator registers it. */
 function registeredService(
@@ -123,6 +124,43 @@ describe('single differences', () => {
       { nameFrom: ['compose', 'image'] },
     ],
     [
+      "the image name instead of the agent's default name",
+      { ...web, labels: inShop },
+      {},
+      [['name: web -> shop-front', '-name-from=image', 'SERVICE_NAME=web']],
+    ],
+    [
+      'the image name on ECS',
+      { ...web, labels: { 'com.amazonaws.ecs.task-definition-family': 'Orders' } },
+      {},
+      [['name: web -> orders', '-name-from=image', 'SERVICE_NAME=web']],
+    ],
+    [
+      'an image name with a dot',
+      { ...web, image: 'eshop/catalog.api' },
+      { name: 'catalog.api' },
+      [['name: catalog.api -> catalog-api', '-name-from=image', 'SERVICE_NAME=catalog.api']],
+    ],
+    [
+      'a name that the image does not give either',
+      { ...web, labels: inShop },
+      { name: 'store' },
+      [['name: store -> shop-front', 'SERVICE_NAME=store']],
+    ],
+    [
+      'the image name although a label in a namespace like those of orchestrators sets the name',
+      { ...web, labels: { 'com.acme.name': 'store' } },
+      {},
+      [['name: web -> store', 'SERVICE_NAME=web']],
+      { labelNamespace: 'com.acme' },
+    ],
+    [
+      "the container's address on its other network",
+      { ...web, mode: 'a', networks: { a: '172.18.0.2', b: '172.19.0.2' }, labels: { SERVICE_INTERNAL: 'true' } },
+      { address: '172.19.0.2', port: 80 },
+      [['address: 172.19.0.2 -> 172.18.0.2', 'SERVICE_NETWORK=b']],
+    ],
+    [
       'another address',
       web,
       { address: '10.1.1.1' },
@@ -214,6 +252,19 @@ describe('services that exist on only one side', () => {
     const named = { name: 'named', publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'shop' } };
     const [difference] = formatDifferences(compared([web, named], [registeredService('reghost:named:80', 'shop', 1)]));
     expect(difference).toEqual(['service: none -> web at 10.99.0.10:8080', '-explicit=true', 'SERVICE_IGNORE=true']);
+  });
+
+  test.each<ContainerSpec>([
+    { ...web, labels: { 'portolan.name': 'web' } },
+    { image: 'acme/web:1', mode: 'host', labels: { SERVICE_PORT: '8080' } },
+  ])('-explicit is not suggested for a container with $labels, which it does not exclude', (spec) => {
+    const named = { name: 'named', publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'shop' } };
+    const registered = [registeredService('reghost:named:80', 'shop', 1)];
+    for (const explicit of [false, true]) {
+      expect(formatDifferences(compared([spec, named], registered, { explicit }))).toEqual([
+        ['service: none -> web at 10.99.0.10:8080', 'SERVICE_IGNORE=true'],
+      ]);
+    }
   });
 
   test('a difference is reported if a port is published twice and gliderlabs/registrator registered only the last binding', () => {

@@ -363,14 +363,6 @@ test("a container without the label of its name in the task has the family, and 
   expect(namesOf(mapping)).toEqual(['shop']);
 });
 
-test.each<[ContainerSpec[], { kind: string; name?: string }]>([
-  [[], { kind: 'detected' }],
-  [[exposed], { kind: 'shared-family' }],
-  [[labelled(family)], { kind: 'task-container', name: 'app0' }],
-])('beside %j, the origin of the name is %j', (others, origin) => {
-  expect(mapWeb(mapped, others).services[0]!.origins.name).toEqual(origin);
-});
-
 test('in an awsvpc task, the only declared port gets the alias without a suffix', () => {
   const mapping = mapSetup({
     ...inTask('web', { expose: ['80', '81'], labels: { SERVICE_PORT: '81' } }),

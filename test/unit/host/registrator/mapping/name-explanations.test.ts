@@ -13,8 +13,6 @@ import {
 } from './support.ts';
 
 const twoPorts = { publish: { 80: ['8080'], 81: ['8081'] } };
-const nameFrom = (source: string): string =>
-  `flag -name-from|registrator.name_from=${source} (uses the ${source} name for all containers)`;
 const inSwarm = { 'com.docker.swarm.service.name': 'stack_api' };
 const onEcs = { 'com.amazonaws.ecs.container-name': 'app' };
 const withShortName = { ...inCompose, SERVICE_CLUSTER_PORTS: '80' };
@@ -35,13 +33,13 @@ describe('the name of the first service', () => {
     ]),
     ...['x4e164e164e16', '4e164e164e16x', `${'4e16'.repeat(16)}x`].map((image): [string, Setup, string[]] => [
       `is ${image}, which only resembles an image ID`,
-      { image, facts: { imageTags: ['first'] } },
+      { image, facts: { imageTags: ['first'] }, options: { nameFrom: ['image'] } },
       [image, `image ${image}`, `label SERVICE_NAME=${image}`],
     ]),
     [
       'is the ID of an image without tags',
       { image: '4e164e164e16' },
-      ['4e164e164e16', 'image 4e164e164e16', 'label SERVICE_NAME=4e164e164e16'],
+      ['4e164e164e16', 'ID of the image, which has no tag', 'label SERVICE_NAME=4e164e164e16'],
     ],
     [
       'is that of a container without an image',
@@ -61,12 +59,7 @@ describe('the name of the first service', () => {
     [
       'can include the Compose project',
       { labels: inCompose, options: { nameFrom: ['compose-project'] } },
-      [
-        'shop-api',
-        'label com.docker.compose.project and com.docker.compose.service',
-        'label SERVICE_NAME=api',
-        nameFrom('compose'),
-      ],
+      ['shop-api', 'Compose project and service', 'label SERVICE_NAME=shop-api'],
     ],
     [
       'ignores empty labels of an orchestrator',
@@ -90,16 +83,15 @@ describe('the name of the first service', () => {
       byImage,
     ],
     [
-      'could be that of Compose, which is suggested before that of Swarm',
-      { labels: { ...inCompose, ...inSwarm } },
-      ['one', 'image acme/one', 'label SERVICE_NAME=api', nameFrom('compose')],
+      'is that of the Swarm service',
+      { labels: inSwarm },
+      ['stack_api', 'label com.docker.swarm.service.name', 'label SERVICE_NAME=stack_api'],
     ],
     [
-      'could be that of Swarm, which is suggested before that of ECS',
-      { labels: { ...inSwarm, ...onEcs }, options: { nameFrom: ['ecs-family'] } },
-      ['one', 'image acme/one', 'label SERVICE_NAME=stack_api', nameFrom('swarm')],
+      'mentions a change for DNS',
+      { image: 'eshop/catalog.api' },
+      ['catalog-api', 'image eshop/catalog.api, changed to suit DNS', 'label SERVICE_NAME=catalog-api'],
     ],
-    ['could be that of ECS', { labels: onEcs }, ['one', 'image acme/one', 'label SERVICE_NAME=app', nameFrom('ecs')]],
     [
       "can be an ECS task's family",
       {
@@ -214,7 +206,7 @@ describe('additional names', () => {
     expect(informationOf(mapSetup({ ...web, labels }))).toEqual([
       expect.stringMatching(/^only the short name of "shop-a.b" can be queried through DNS: .*dot/),
     ]);
-    expect(mapSetup({ ...web, image: 'a.b' }).warnings).toEqual([
+    expect(mapSetup({ ...web, image: 'a.b', options: { nameFrom: ['image'] } }).warnings).toEqual([
       expect.stringMatching(
         /^image a.b: the service name "a.b" cannot be queried through DNS: .*dot.*; set SERVICE_NAME to letters, digits and dashes$/,
       ),

@@ -121,8 +121,8 @@ describe('name and ID', () => {
     [`sha256:${'4e16'.repeat(16)}`, 'sha256'],
     ['repo@sha256:abcdef', 'repo'],
   ];
-  test.each(images)('the default name of %s is %s', (image, expected) => {
-    expect(names({ publish, image })).toEqual([expected]);
+  test.each(images)('the name from the image %s is %s', (image, expected) => {
+    expect(names({ publish, image }, { nameFrom: ['image'] })).toEqual([expected]);
   });
   test("a container started from an image ID is named after the image's repository tag", () => {
     const { services } = map({ publish, image: 'sha256:4e16' }, {}, { imageTags: ['team/app:v2'] });
@@ -224,10 +224,6 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(names({ publish, labels }, { nameFrom: ['swarm', 'compose', 'image'] })).toEqual(['web']);
     expect(names({ publish, labels }, { nameFrom: ['ecs'] })).toEqual(['ecs']);
     expect(names({ publish }, { nameFrom: ['compose'] })).toEqual(['one']);
-    expect(map({ publish, labels }).services[0]?.decisions[0]?.set).toMatchObject([
-      { name: 'SERVICE_NAME', value: 'web' },
-      { name: '-name-from', key: 'registrator.name_from', value: 'compose' },
-    ]);
   });
   test('tag and metadata templates work in flags and labels, and an invalid label template is skipped', () => {
     const options = { meta: { zone: '{{mIndex "zone" .Portolan.Host}}' }, hostMeta: { zone: 'z1' }, envAllow: ['A'] };

@@ -64,11 +64,11 @@ test.each([
 
 test('a service records which of its values come only from labels', () => {
   expect(mapWeb({ SERVICE_IP: hostAddress, SERVICE_ALIAS: 'www' }).services).toMatchObject([
-    { hasOwnAddress: true, hasOwnPort: true, hasDefaultName: true },
-    { hasDefaultName: false },
+    { hasOwnAddress: true, hasOwnPort: true, nameFromImage: 'one' },
+    { nameFromImage: undefined },
   ]);
   expect(mapWeb({ SERVICE_IP: '10.9.0.5', SERVICE_NAME: 'a' }).services).toMatchObject([
-    { hasOwnAddress: false, hasDefaultName: false },
+    { hasOwnAddress: false, nameFromImage: undefined },
   ]);
   expect(map({ labels: { SERVICE_IP: '10.9.0.5', SERVICE_PORT: '80' } }).services).toMatchObject([
     { hasOwnAddress: false, hasOwnPort: false },

@@ -178,8 +178,9 @@ describe("a container that shares a network is registered at the address that th
       ['one 10.99.0.10:0'],
     ],
   ])('if %s', (_title, owner, labels, endpoints) => {
-    const alone = mapSetup({ ...owner, expose: ['80'], labels: { ...owner.labels, ...labels } });
-    const sharing = mapSetup({ owner, expose: ['80'], labels });
+    const options = { nameFrom: ['image'] } as const;
+    const alone = mapSetup({ ...owner, expose: ['80'], labels: { ...owner.labels, ...labels }, options });
+    const sharing = mapSetup({ owner, expose: ['80'], labels, options });
     expect([endpointsOf(alone), endpointsOf(sharing)]).toEqual([endpoints, endpoints]);
   });
 });

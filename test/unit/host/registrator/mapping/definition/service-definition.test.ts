@@ -32,13 +32,13 @@ describe('weights, tag override and token', () => {
 });
 
 describe('the comparison with another registrator knows which values come from labels', () => {
-  const defaults = { hasDefaultId: true, hasDefaultName: true, hasOwnPort: true, hasOwnAddress: true };
-  test.each<[string, Setup, Partial<typeof defaults>]>([
+  const defaults = { hasDefaultId: true, nameFromImage: 'one', hasOwnPort: true, hasOwnAddress: true };
+  test.each<[string, Setup, Partial<Mapping['services'][number]>]>([
     ['a published UDP port', { publish: { '53/udp': ['53'] } }, {}],
     ['an exposed port on the host network', { mode: 'host', expose: ['80'] }, {}],
     ['SERVICE_ID', { ...web, labels: { SERVICE_ID: 'a' } }, { hasDefaultId: false }],
-    ['SERVICE_NAME', { ...web, labels: { SERVICE_NAME: 'a' } }, { hasDefaultName: false }],
-    ['an alias', { ...web, labels: { SERVICE_ALIAS: 'a' } }, { hasDefaultId: false, hasDefaultName: false }],
+    ['SERVICE_NAME', { ...web, labels: { SERVICE_NAME: 'a' } }, { nameFromImage: undefined }],
+    ['an alias', { ...web, labels: { SERVICE_ALIAS: 'a' } }, { hasDefaultId: false, nameFromImage: undefined }],
     ['no port', { labels: { SERVICE_REGISTER: 'true' } }, { hasOwnPort: false }],
     ['SERVICE_PORT', { mode: 'host', labels: { SERVICE_PORT: '80' } }, { hasOwnPort: false }],
     ['SERVICE_PORT for a published port', { owner: web, labels: { SERVICE_PORT: '80' } }, {}],
@@ -134,14 +134,10 @@ describe('the scope of a label', () => {
 describe('a service records where its name, address and tags come from', () => {
   const label = (name: string): ValueOrigin => ({ kind: 'label', name });
   const detected = { kind: 'detected' } as const;
-  const defaults = { name: { kind: 'image', name: 'acme/one' }, address: detected, tags: [] };
+  const defaults = { name: detected, address: detected, tags: [] };
   test.each<[Setup, Partial<Mapping['services'][number]['origins']>]>([
     [{}, {}],
-    [{ image: 'sha256:4e16', facts: { imageTags: ['acme/two:1'] } }, { name: { kind: 'image', name: 'acme/two:1' } }],
-    [{ image: '' }, { name: detected }],
-    [{ options: { nameFrom: ['container'] } }, { name: detected }],
-    [{ labels: inCompose, options: { nameFrom: ['compose'] } }, { name: label('com.docker.compose.service') }],
-    [{ labels: inCompose, options: { nameFrom: ['compose-project'] } }, { name: label('com.docker.compose.project') }],
+    [{ labels: inCompose }, { name: detected }],
     [{ labels: { ...inCompose, SERVICE_CLUSTER_PORTS: '80' } }, { name: detected }],
     [{ labels: { SERVICE_NAME: 'a' } }, { name: label('SERVICE_NAME') }],
     [{ env: ['SERVICE_NAME=a'], options: { naming: 'always' } }, { name: { kind: 'env', name: 'SERVICE_NAME' } }],

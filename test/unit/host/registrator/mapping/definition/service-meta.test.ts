@@ -160,8 +160,16 @@ describe("Portolan's pairs", () => {
     ['a requested ephemeral port is fixed', published('32768'), { 'portolan-host-port': 'fixed' }],
     ['a requested port below that range is assumed to be fixed', published('32767'), {}],
     ["the container's own port number is assumed to be fixed", published('40000', '40000', '40000'), {}],
-    ['an ephemeral port that ECS has requested is dynamic', { ...published('32768'), labels: inEcsTask }, {}],
-    ['a low port that ECS has requested is fixed', { ...published('32767'), labels: inEcsTask }, {}],
+    [
+      'an ephemeral port that ECS has requested is dynamic',
+      { ...published('32768'), labels: inEcsTask },
+      { ecs_task_arn: 'arn:task' },
+    ],
+    [
+      'a low port that ECS has requested is fixed',
+      { ...published('32767'), labels: inEcsTask },
+      { ecs_task_arn: 'arn:task' },
+    ],
     [
       'one requested binding among several suffices',
       { requested: { '80/tcp': [{ HostPort: '9090' }, { HostPort: '8080' }] } },

@@ -187,9 +187,9 @@ describe('advice', () => {
 });
 
 describe('metadata', () => {
-  test('without the label, a Compose container keeps its name and has no short name', () => {
+  test('without the label, a Compose container has no short name', () => {
     const { name, meta } = mapped({ ...chosen, labels: compose }).services[0]!.definition;
-    expect([name, meta!['portolan-project'], meta!['portolan-short-name']]).toEqual(['one', 'shop', undefined]);
+    expect([name, meta!['portolan-project'], meta!['portolan-short-name']]).toEqual(['shop-db', 'shop', undefined]);
   });
 
   test.each(['cluster-port', 'cluster-access', 'host-port', 'base-name', 'project', 'short-name', 'shared-name'])(
