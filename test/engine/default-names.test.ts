@@ -80,7 +80,14 @@ describe.skipIf(skipReason !== undefined)('the default names after an upgrade fr
   test('compare lists each name that would change, and none with its advice', async () => {
     const token = readFileSync(join(cluster.directory, 'secrets/admin.token'), 'utf8').trim();
     const options = ['--network=host', '--user=0', '--volume=/run/docker.sock:/var/run/docker.sock'];
-    const command = ['--rm', ...options, `--env=CONSUL_HTTP_TOKEN=${token}`, current.image, 'compare'];
+    const command = [
+      '--rm',
+      '--label=SERVICE_IGNORE=1',
+      ...options,
+      `--env=CONSUL_HTTP_TOKEN=${token}`,
+      current.image,
+      'compare',
+    ];
     const compare = (...flags: string[]): Promise<string> =>
       hosts[0]!.sh('docker run "$@" || echo "exit code $?"', ...command, ...flags);
     const output = await compare();
@@ -128,7 +135,7 @@ describe.skipIf(skipReason !== undefined)('the default names after an upgrade fr
     await hosts[0]!.sh(
       `mkdir src; cd src; echo 'FROM busybox' >Dockerfile
       echo 'services: { app: { build: ., image: acme/catalog.api } }' >compose.yaml
-      DOCKER_BUILDKIT=0 docker compose build
+      DOCKER_BUILDKIT=1 docker compose build
       docker run -d --init -p 80 acme/catalog.api httpd -f`,
     );
     const format = '--format={{index .Config.Labels "com.docker.compose.project"}}';

@@ -194,6 +194,9 @@ export class LocalState {
     this.dirtyServices.add(id);
     if (before === undefined) this.#onEvent({ kind: 'registered', service: entry.service });
     else if (hasMoved(before, entry.service)) this.#onEvent({ kind: 'moved', service: entry.service });
+    if (before !== undefined && before.Service !== entry.service.Service) {
+      for (const checkId of this.checkIdsOf(id)) this.setCheck(this.#checks.get(checkId)!);
+    }
     this.#changed(true, id);
   }
 
@@ -219,8 +222,11 @@ export class LocalState {
     return true;
   }
 
-  setCheck(entry: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
-    const { check } = entry;
+  setCheck(given: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
+    // A check such as that of maintenance mode outlives a change of its service's name, also in its saved file.
+    const ServiceName = this.#services.get(given.check.ServiceID)?.service.Service ?? given.check.ServiceName;
+    const check = ServiceName === given.check.ServiceName ? given.check : { ...given.check, ServiceName };
+    const entry = { ...given, check };
     const previous = this.#checks.get(check.CheckID);
     if (isUnchangedFileDefinition(previous, entry)) return;
     previous?.deferred?.timer.cancel();

@@ -231,6 +231,18 @@ describe('the registry', () => {
     await expect(agent.registry.setServiceMaintenance('none', true, '', '')).rejects.toMatchObject({ statusCode: 404 });
   });
 
+  test('the checks that a renamed service keeps get its name, also after a restart', async () => {
+    await agent.registry.registerService({ id: 'db', name: 'postgres' }, api);
+    await agent.registry.registerCheck({ id: 'own', name: 'own', serviceId: 'db', ttlMs: 60_000 }, api);
+    await agent.registry.setServiceMaintenance('db', true, 'upgrade', '');
+    await agent.registry.registerService({ id: 'db', name: 'shop-db' }, { ...api, replaceExistingChecks: false });
+    const next = build(clock, files);
+    await next.server.start();
+    await next.registry.restore();
+    for (const { state } of [agent, next])
+      expect([...state.checkRecords.values()].map(({ ServiceName }) => ServiceName)).toEqual(['shop-db', 'shop-db']);
+  });
+
   test('a service is removed when its check has been critical for longer than DeregisterCriticalServiceAfter', async () => {
     agent.registry.start();
     await agent.registry.registerService(
