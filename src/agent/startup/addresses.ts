@@ -70,7 +70,7 @@ export async function findAddresses(config: Config, deps: AddressDeps): Promise<
   const nodeSettings = { advertiseAddr, bindAddr: bind, ports: { serfLan, serfWan, server } };
   const hostSettings: HostAddressSettings = { advertiseAddr, bindAddr: bind, gossipPort: serfLan };
   const options = {
-    isAdvertiseConfigured: isDecidedBySettings(nodeSettings, definedOnly(probes.variables)),
+    isAdvertiseConfigured: isDecidedBySettings(nodeSettings, probes.variables),
     metadata: 'auto',
     gossipPort: serfLan,
     ...(usesHostAddress(config) ? { hostAddress: hostSettings } : {}),
@@ -163,10 +163,4 @@ export function describeServiceAddress(config: Config, hostAddress: HostAddressR
   if (isEcsTaskSidecar(config) && registrator.ip === '') return "the task's address (ECS task metadata)";
   if (registrator.internal) return "each container's address (registrator: internal)";
   return registrator.ip === '' ? describeHostAddress(hostAddress) : `${registrator.ip} (registrator: ip)`;
-}
-
-function definedOnly(variables: ProbeDeps['variables']): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    Object.entries(variables).filter((entry): entry is [string, string] => entry[1] !== undefined),
-  );
 }

@@ -5,6 +5,7 @@ import {
   chooseNetworkAlone,
   decideAdvertise,
   type JoinRoute,
+  keepPresentAddress,
   type NetworkChoice,
   type NetworkHistory,
 } from '../../host/address/index.ts';
@@ -77,8 +78,11 @@ async function chooseInterface(
   { history, joinRoutes }: { history: ClusterHistory; joinRoutes: () => Promise<readonly JoinRoute[]> },
 ): Promise<NetworkChoice> {
   const { mode, origin } = decideAdvertise(facts, { advertiseAddr, bindAddr, ports });
-  // A setting or a variable overrides the interfaces, and a container's own network is new at every start.
-  if (mode !== 'host' || (origin !== undefined && origin.kind !== 'interface')) return {};
+  // A setting or a variable overrides the interfaces.
+  if (origin !== undefined && origin.kind !== 'interface') return {};
+  if (mode === 'unknown' && !history.isAlone) return keepPresentAddress(facts, history);
+  // A container's own network is new at every start.
+  if (mode !== 'host') return {};
   const choose = history.isAlone ? chooseNetworkAlone : chooseNetwork;
   return choose(facts, { bindAddr, history, joinRoutes: await joinRoutes() });
 }

@@ -12,4 +12,9 @@ export interface InterfaceAddress {
   readonly family: 4 | 6;
   readonly up: boolean;
   readonly loopback: boolean;
+  /**
+   * Set for an IPv6 address that is not stable. A `tentative` one is usable after duplicate address detection, a
+   * `temporary` one is replaced within days (RFC 8981), and a `deprecated` one is no longer meant for new connections.
+   */
+  readonly state?: 'tentative' | 'temporary' | 'deprecated';
 }

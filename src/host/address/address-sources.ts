@@ -224,7 +224,7 @@ export function isOnHostNetwork({ facts: { container, docker }, network }: Sourc
 }
 
 /** Accepts loopback and link-local addresses too, because the operator has chosen them. */
-function acceptLocalAddress(address: string): string | undefined {
+export function acceptLocalAddress(address: string): string | undefined {
   return isIP(address) !== 0 && !isUnspecified(address) ? undefined : whyNotAdvertisable(address);
 }
 

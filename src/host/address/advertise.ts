@@ -5,8 +5,10 @@ import {
   type EnvironmentFacts,
   isBehindNat,
   type NetworkMode,
+  type ProbeDeps,
   type PublishedPort,
 } from '../environment/index.ts';
+import { acceptLocalAddress } from './address-sources.ts';
 import { loopbackOnlyWarning, natWarnings, sourceWarnings } from './advertise-warnings.ts';
 import { type AddressCandidate, type AddressOrigin, interfaceError, selectAddress } from './candidate-selection.ts';
 import { familyOf, type InterfaceChoice } from './interface-address.ts';
@@ -35,11 +37,9 @@ export interface AdvertiseDecision {
 }
 
 /** Returns whether a setting determines the address, in which case no probe is needed. */
-export function isDecidedBySettings(settings: AdvertiseSettings, variables: Readonly<Record<string, string>>): boolean {
-  return (
-    settings.advertiseAddr !== null ||
-    variables['PORTOLAN_ADVERTISE_ADDR'] !== undefined ||
-    !isUnspecified(settings.bindAddr)
+export function isDecidedBySettings(settings: AdvertiseSettings, variables: ProbeDeps['variables']): boolean {
+  return [settings.advertiseAddr, variables['PORTOLAN_ADVERTISE_ADDR'], settings.bindAddr].some(
+    (address) => typeof address === 'string' && acceptLocalAddress(address) === undefined,
   );
 }
 

@@ -18,6 +18,7 @@ export {
   type HostNetwork,
   hostNetworkOf,
   type JoinRoute,
+  keepPresentAddress,
   type NetworkChoice,
   type NetworkHistory,
 } from './network-choice.ts';

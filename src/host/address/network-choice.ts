@@ -2,7 +2,7 @@
  * Chooses the network of an agent that runs on its host's network. A cluster member keeps the network that it has used,
  * because a private network that is late or down would otherwise be replaced by a public one.
  */
-import { inNetwork } from '../../base/lib/index.ts';
+import { inNetwork, ipFamily } from '../../base/lib/index.ts';
 import type { EnvironmentFacts } from '../environment/index.ts';
 import { isPrivate, whyNotAdvertisable } from './address-rules.ts';
 import { isContainerBridge } from './container-bridges.ts';
@@ -13,9 +13,9 @@ import {
   externalAddresses,
   familyOf,
   type HostInterface,
-  interfaceAddress,
   type InterfaceChoice,
   primaryAddress,
+  routedAddress,
 } from './interface-address.ts';
 
 /** The network of the agent's address, and what distinguishes it from the host's other networks. */
@@ -31,6 +31,8 @@ export interface NetworkHistory {
   readonly network?: HostNetwork | undefined;
   /** Set if an agent that stored no network has used the data directory. Its address is not always known. */
   readonly earlierAgent?: { readonly address: string | undefined } | undefined;
+  /** Whether the agent has left its cluster at the end of the previous run. */
+  readonly hasLeft?: boolean;
 }
 
 /** A join address, and the local address from which the kernel would send to it. */
@@ -65,14 +67,19 @@ export function hostNetworkOf(facts: EnvironmentFacts, address: string): HostNet
 
 export function chooseNetwork(facts: EnvironmentFacts, { bindAddr, history, joinRoutes }: NetworkInput): NetworkChoice {
   const { network, earlierAgent } = history;
+  const listed = listedUnstableAddress(facts, history);
+  if (listed !== undefined) return prefer(listed, keepReason);
   const family = addressFamily(facts, bindAddr);
   const { first, dedicated } = routedNetworks(facts, family, joinRoutes);
   if (network !== undefined) return keepNetwork(facts, { bindAddr, used: network, joined: dedicated });
   if (earlierAgent !== undefined)
     return keepEarlierAddress(facts, { family, address: earlierAgent.address, joined: dedicated });
-  const isAmbiguous = externalAddresses(facts, family).filter(({ address }) => isPrivate(address)).length !== 1;
-  const joined = dedicated ?? first;
-  return isAmbiguous && joined !== undefined ? prefer(joined, joinReason) : {};
+  const privateCount = externalAddresses(facts, family).filter(({ address }) => isPrivate(address)).length;
+  // The only private IPv4 address precedes a public route, which would expose the agent.
+  const isDecided = family === 4 && privateCount === 1;
+  const overIpv6 = privateCount === 0 ? routedNetworks(facts, 6, joinRoutes).dedicated : undefined;
+  const joined = isDecided ? undefined : (dedicated ?? first ?? overIpv6);
+  return joined === undefined ? {} : prefer(joined, joinReason);
 }
 
 /**
@@ -87,6 +94,27 @@ export function chooseNetworkAlone(facts: EnvironmentFacts, input: NetworkInput)
   const isPrivateChoice = address.state === 'found' && isPrivate(address.value);
   const kept = network !== undefined && isPrivate(network.address) ? keptAddress(facts, bindAddr, network) : undefined;
   return isPrivateChoice || kept === undefined ? choice : prefer(kept, keepReason);
+}
+
+/**
+ * Chooses for a member whose network mode is unknown. It never waits, because a container's own network is new at every
+ * start, but it keeps an address that it still has.
+ */
+export function keepPresentAddress(facts: EnvironmentFacts, history: NetworkHistory): NetworkChoice {
+  const kept = listedUnstableAddress(facts, history) ?? primaryAddress(facts, history.earlierAgent?.address ?? '');
+  return kept === undefined ? {} : prefer(kept, keepReason);
+}
+
+/**
+ * Returns the unstable IPv6 address at which the other members still list the agent, if the host has it. The agent would
+ * answer their probes there, so they would reject a stable address as a name conflict.
+ */
+function listedUnstableAddress(
+  facts: EnvironmentFacts,
+  { network, earlierAgent, hasLeft }: NetworkHistory,
+): HostInterface | undefined {
+  const used = hasLeft === true ? undefined : (network ?? earlierAgent);
+  return externalAddresses(facts, 6).find(({ address, state }) => state !== undefined && address === used?.address);
 }
 
 const joinReason = 'it has the route to the join address';
@@ -106,7 +134,9 @@ function routedNetworks(
   joinRoutes: readonly JoinRoute[],
 ): { readonly first: HostNetwork | undefined; readonly dedicated: HostNetwork | undefined } {
   const routes = joinRoutes.flatMap(({ destination, source }) => {
-    const network = hostNetworkOf(facts, source);
+    // With privacy extensions, the source is a temporary address.
+    const lasting = ipFamily(source) === 6 ? primaryAddress(facts, source)?.address : undefined;
+    const network = hostNetworkOf(facts, lasting ?? source);
     return network?.family === family ? [{ destination, network }] : [];
   });
   const dedicated = routes.find(
@@ -139,8 +169,14 @@ function keepNetwork(
     if (hasAppeared || (!isUnchanged && !isOtherNetwork)) return prefer(joined, joinReason);
   }
   if (kept !== undefined) return prefer(kept, keepReason);
-  const next = defaultNetwork(facts, addressFamily(facts, bindAddr));
-  return mayReplace(next, used) ? {} : { missing: used };
+  const family = addressFamily(facts, bindAddr);
+  return mayReplace(defaultNetwork(facts, family), used) ? followDefaultRoute(facts, family) : { missing: used };
+}
+
+/** A member that has to choose again must not move to a private network that its cluster may not use. */
+function followDefaultRoute(facts: EnvironmentFacts, family: 4 | 6): NetworkChoice {
+  const preferred = unambiguousAddress(facts, family);
+  return preferred.address.state === 'found' ? { preferred } : {};
 }
 
 /** Returns whether the agent may start on the network that is left, instead of waiting for the one that it has used. */
@@ -165,7 +201,7 @@ function keepEarlierAddress(
   facts: EnvironmentFacts,
   { family, address, joined }: { family: 4 | 6; address: string | undefined; joined: HostNetwork | undefined },
 ): NetworkChoice {
-  if (address === undefined) return {};
+  if (address === undefined) return followDefaultRoute(facts, family);
   const next = defaultNetwork(facts, family);
   // The earlier agent has started before the tunnel, and would itself have returned to it at this restart.
   if (!isPrivate(address) && joined !== undefined && joined.address === next?.address)
@@ -174,7 +210,7 @@ function keepEarlierAddress(
   if (kept !== undefined) return prefer(kept, keepReason);
   if (isHostLocal(facts, address)) return {};
   const mayStart = !isPrivate(address) || (next !== undefined && isPrivate(next.address));
-  return mayStart ? {} : { missing: { address } };
+  return mayStart ? followDefaultRoute(facts, family) : { missing: { address } };
 }
 
 function isHostLocal(facts: EnvironmentFacts, address: string): boolean {
@@ -188,9 +224,12 @@ function isHostLocal(facts: EnvironmentFacts, address: string): boolean {
   );
 }
 
-/** The outbound interface is only a last resort, so it must not move an agent from a network that it has used. */
+/**
+ * The outbound interface and the choice among several private networks are only assumptions, so they must not move an
+ * agent from a network that it has used.
+ */
 function unambiguousAddress(facts: EnvironmentFacts, family: 4 | 6): InterfaceChoice {
-  return interfaceAddress({ ...facts, outboundInterface: undefined }, family);
+  return routedAddress({ ...facts, outboundInterface: undefined }, family);
 }
 
 function defaultNetwork(facts: EnvironmentFacts, family: 4 | 6): HostNetwork | undefined {

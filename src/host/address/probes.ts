@@ -5,23 +5,24 @@
  * services are queried only if the hardware identifies a cloud provider, because requests to 169.254.169.254 time out
  * elsewhere.
  */
-import { addressSources, sourceVariables } from './address-sources.ts';
+import { sourceVariables } from './address-sources.ts';
+import { decideAdvertise } from './advertise.ts';
 import { findIsolatedBridges } from './container-bridges.ts';
 import { probeDocker } from './docker-probe.ts';
 import { decideHostAddress, isHostAddressConfigured } from './host-address.ts';
-import { publishedPorts } from './published-port-validation.ts';
+import { deviceOf } from './interface-address.ts';
 import type { HostAddressSettings } from './source-types.ts';
 import {
+  type CloudFacts,
   cloudHints,
   type ContainerFacts,
   defaultIpv6RouteInterface,
   defaultRouteInterface,
-  detectNetworkMode,
   type DockerFacts,
   type EnvironmentFacts,
   type ProbeResult,
+  found,
   identifyContainer,
-  isBehindNat,
   probeClouds,
   type ProbeDeps,
   ProbeTimeoutError,
@@ -77,7 +78,7 @@ const metadataTimeoutMs = 700;
  */
 const longMetadataTimeoutMs = 3_000;
 /** Addresses that are reserved for documentation, so a host has no specific route to them. Nothing is sent to them. */
-const outsideAddresses = ['203.0.113.1', '2001:db8::1'];
+const outsideAddresses = ['203.0.113.1', '2001:db8::1'] as const;
 
 /**
  * Collects the facts within `probesTotalMs`, unless `waitLonger` or `waitsForEngine` is set. Never rejects: a failed
@@ -168,30 +169,16 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   return { ...facts, cloud, metadataTokenTimedOut: tokenTimedOut };
 }
 
-/**
- * Returns whether cloud metadata could affect the chosen address. It cannot if a higher-priority source has provided
- * the address, or if the host's address would not be usable.
- */
+/** Returns whether the table of sources would take an address from cloud metadata. */
 function cloudCanMatter(facts: EnvironmentFacts, { gossipPort, hostAddress }: CollectOptions): boolean {
-  const { mode } = detectNetworkMode(facts);
-  if (hostAddress === undefined ? !isBehindNat(mode) : mode === 'host') return false;
-  if (hasVariableBeforeCloud(facts, hostAddress === undefined ? 'advertise' : 'hostAddress')) return false;
-  if (facts.ecsFile.state === 'found' && facts.ecsFile.value.hostPrivateAddress !== undefined) return false;
-  const published = publishedPorts(facts);
-  return (
-    hostAddress !== undefined ||
-    published === null ||
-    published.some(({ containerPort, protocol }) => containerPort === gossipPort && protocol === 'tcp')
-  );
-}
-
-/** Settings are omitted, because cloud metadata is queried only if they have not determined the address. */
-function hasVariableBeforeCloud({ variables }: EnvironmentFacts, address: 'advertise' | 'hostAddress'): boolean {
-  const cloudRow = addressSources.findIndex(({ kind }) => kind === 'cloud-metadata');
-  return addressSources
-    .slice(0, cloudRow)
-    .filter((source) => source[address] !== undefined && source.isSetting !== true)
-    .some(({ variable = '' }) => variable in variables);
+  const ifFound = { ...facts, cloud: found<CloudFacts>({ provider: 'aws', address: outsideAddresses[0], via: '' }) };
+  // Without `hostAddress`, metadata is queried only if no setting has determined the advertise address.
+  const ports = { serfLan: gossipPort, serfWan: -1, server: -1 };
+  const { origin } =
+    hostAddress === undefined
+      ? decideAdvertise(ifFound, { advertiseAddr: null, bindAddr: '0.0.0.0', ports })
+      : decideHostAddress(ifFound, hostAddress);
+  return origin?.kind === 'cloud-metadata';
 }
 
 /** Returns the only variables that decisions may read and reports may show. Others may contain secrets. */
@@ -236,11 +223,14 @@ export function interfaceNamesOf(text: string): readonly string[] {
 async function readRoutes(
   deps: ProbeDeps,
   interfaces: EnvironmentFacts['interfaces'],
-): Promise<Pick<EnvironmentFacts, 'defaultInterface' | 'outboundInterface'>> {
+): Promise<Pick<EnvironmentFacts, 'defaultInterface' | 'outboundInterface' | 'outboundAddress'>> {
   const table = await deps.readFile('/proc/net/route');
   const defaultInterface =
     defaultRouteInterface(table ?? '') ??
     defaultIpv6RouteInterface((await deps.readFile('/proc/net/ipv6_route')) ?? '');
+  const onDefault = interfaces.filter((each) => each.family === 4 && deviceOf(each) === defaultInterface);
+  if (onDefault.length > 1)
+    return { defaultInterface, outboundAddress: await deps.sourceAddressTo?.(outsideAddresses[0]) };
   if (table !== undefined) return { defaultInterface };
   for (const destination of outsideAddresses) {
     const source = await deps.sourceAddressTo?.(destination);

@@ -141,6 +141,8 @@ export interface EnvironmentFacts {
    * because a VPN can override the default route with narrower routes.
    */
   readonly outboundInterface?: string | undefined;
+  /** The source address of traffic to the internet. It is set only if `defaultInterface` has several IPv4 addresses. */
+  readonly outboundAddress?: string | undefined;
   /** The variables of the address sources and those in `platformVariables`, if they are set and not empty. */
   readonly variables: Readonly<Record<string, string>>;
   readonly container: ContainerFacts;

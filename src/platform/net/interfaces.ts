@@ -4,12 +4,16 @@
  */
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
 import { defaultRouteInterface } from '../../host/environment/index.ts';
+import { inRange } from '../../base/lib/index.ts';
 import type { InterfaceAddress } from '../../base/model/index.ts';
-import { readRouteTable } from './no-carrier-interfaces.ts';
+import { applyIpv6States } from './ipv6-states.ts';
+import { readNetFile, readRouteTable } from './no-carrier-interfaces.ts';
 
-/** Reads the interfaces now, in the system's order. */
+/** Reads the interfaces now, in the system's order, except that IPv6 addresses that are not stable come last. */
 export function listInterfaces(): readonly InterfaceAddress[] {
-  return toInterfaceAddresses(networkInterfaces());
+  const addresses = toInterfaceAddresses(networkInterfaces());
+  const hasIpv6 = addresses.some(({ family, address }) => family === 6 && !inRange(address, 'loopback', 'link-local'));
+  return hasIpv6 ? applyIpv6States(addresses, readNetFile('if_inet6')) : addresses;
 }
 
 /** Converts the result of `os.networkInterfaces()`. It is separate so that tests can supply their own interfaces. */

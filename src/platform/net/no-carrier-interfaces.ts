@@ -15,7 +15,7 @@ export function interfacesOnRoutes(listed: readonly InterfaceAddress[] = []): re
 }
 
 /** Returns the content of a file in `/proc/net`, or "" on a system other than Linux. */
-export function readNetFile(name: 'route' | 'fib_trie' | 'igmp'): string {
+export function readNetFile(name: 'route' | 'fib_trie' | 'igmp' | 'if_inet6'): string {
   try {
     return readFileSync(`/proc/net/${name}`, 'utf8');
   } catch {

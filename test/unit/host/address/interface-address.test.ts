@@ -27,9 +27,9 @@ test.each<[string, 4 | 6, string[], string | undefined]>([
   ['a public IPv6 address precedes a unique local one', 6, ['eth0 fd00::5/64 *', 'eth1 2a00::5/64'], '2a00::5'],
   ["without a default route, Docker's subnet is avoided", 4, ['eth0 172.17.0.2/16', 'eth1 10.0.0.5/24'], '10.0.0.5'],
   [
-    'the private address of the default interface precedes its public one',
+    'the private address of the default interface precedes its public one and a VPN in the shared address space',
     4,
-    ['eth0 203.0.113.5/24 *', 'eth0 10.0.0.5/24', 'eth1 10.1.0.5/24'],
+    ['eth0 203.0.113.5/24 *', 'tailscale0 100.64.0.5/32', 'eth0 10.0.0.5/24'],
     '10.0.0.5',
   ],
   [
@@ -40,6 +40,45 @@ test.each<[string, 4 | 6, string[], string | undefined]>([
   ],
 ])('%s', (_title, family, specs, expected) => {
   expect(addressOf(interfaceAddress(hostWith(...specs), family))).toBe(expected);
+});
+
+test.each([
+  ['Tailscale', ['tailscale0 100.64.0.5/32', 'eth1 10.1.0.5/24'], '10.1.0.5'],
+  ['an anchor address', ['eth0 10.10.0.5/16', 'eth1 10.1.0.5/24'], '10.1.0.5'],
+  ['an anchor address with a label', ['eth0:1 10.10.0.5/16', 'eth1 10.1.0.5/24'], '10.1.0.5'],
+  ['a floating private address', ['eth1 10.1.0.5/24', 'eth1 10.1.0.99/32'], '10.1.0.5'],
+  ['a tunnel', ['eth1 10.1.0.5/24', 'wg0 10.8.0.5/24'], '10.1.0.5'],
+  ['two VPNs in the shared address space', ['tailscale0 100.64.0.5/32', 'wt0 100.90.0.5/16'], '100.64.0.5'],
+  ['only bridges', ['virbr0 192.168.122.1/24', 'docker0 172.17.0.1/16'], '203.0.113.5'],
+])('a host with a public default route and %s takes the expected address', (_title, specs, expected) => {
+  expect(addressOf(interfaceAddress(hostWith('eth0 203.0.113.5/24 *', ...specs), 4))).toBe(expected);
+});
+
+test('a public floating address does not make a private default route public', () => {
+  const facts = hostWith('eth0 203.0.113.9/32 *', 'eth0 10.0.0.5/24', 'wg0 10.8.0.5/24');
+  expect(addressOf(interfaceAddress({ ...facts, outboundAddress: '10.0.0.5' }, 4))).toBe('10.0.0.5');
+});
+
+test.each([
+  ['a stable address', ['eth0 2a00::a/64 temporary *', 'eth0 2a00::5/128'], '2a00::5'],
+  ['a stable address that is still tentative', ['eth0 2a00::a/64 temporary *', 'eth0 2a00::5/64 tentative'], '2a00::5'],
+  ['the new prefix', ['eth0 2a00::a/64 deprecated *', 'eth0 fd00::5/64', 'eth0 2a01::5/64'], '2a01::5'],
+  ['the current temporary address', ['eth0 2a00::a/64 deprecated *', 'eth0 2a00::b/64 temporary'], '2a00::b'],
+  ['the only address, although it is temporary', ['eth0 2a00::a/64 temporary *'], '2a00::a'],
+  ['the only address, although it is deprecated', ['eth0 2a00::a/64 deprecated *'], '2a00::a'],
+])('a first start and a restart with an expiring IPv6 address take %s', (_title, specs, expected) => {
+  const facts = hostWith(...specs);
+  const choices = [interfaceAddress(facts, 6), addressOnNetwork(facts, 4, address('eth0', '2a00::a/64'))];
+  expect([...choices.map(addressOf), primaryAddress(facts, '2a00::a')?.address]).toEqual(Array(3).fill(expected));
+});
+
+test('a deprecated private address is kept beside a stable public one', () => {
+  const facts = hostWith('eth0 2a00::5/64 *', 'eth0 fd00::5/64 deprecated');
+  expect(addressOf(addressOnNetwork(facts, 6, address('eth0', 'fd00::5/64')))).toBe('fd00::5');
+});
+
+test('a first start prefers a stable private address to a deprecated public one', () => {
+  expect(addressOf(interfaceAddress(hostWith('eth0 2a00::5/64 deprecated *', 'eth0 fd00::5/64'), 6))).toBe('fd00::5');
 });
 
 test('a network is recognized by the address, then by the subnet, and then by the interface', () => {

@@ -411,3 +411,32 @@ test('without /proc, the outbound interface does not replace a missing network',
   const facts = { ...hostWith('en1 10.1.0.5/24', 'utun3 10.8.0.2/24'), outboundInterface: 'utun3' };
   expect(start(facts, historyOn('en0 192.168.1.5/24'))).toBe('waits');
 });
+
+test.each([
+  ['its only private network', ['eth0 2a00::5/64 *', 'wg0 fd00::5/64'], 'fd00::5', 'fd00::5'],
+  ['a second public network', ['eth0 2a00::5/64 *', 'eth1 2a01::5/64', 'wg0 fd00::5/64'], '2a01::5', '2a01::5'],
+  ['a temporary address', ['eth0 2a00::5/64 *', 'eth1 fd00::5/64', 'eth1 fd00::a/64 temporary'], 'fd00::a', 'fd00::5'],
+  ['a private network beside public IPv4', [publicEth0, 'wg0 fd00::5/64'], 'fd00::5', 'fd00::5'],
+])('a host that joins over IPv6 through %s takes that network, and keeps it', (_title, specs, source, expected) => {
+  const facts = hostWith(...specs);
+  const histories = [{}, { network: hostNetworkOf(facts, expected) }];
+  expect(histories.map((history) => start(facts, history, source))).toEqual([expected, expected]);
+});
+
+test.each([
+  ['the same address', 'eth0 203.0.113.5/24 *', '203.0.113.5'],
+  ['a new machine', 'ens3 198.51.100.7/24 *', '198.51.100.7'],
+])('a member on a public network stays there with %s, although it has private networks', (_title, spec, expected) => {
+  expect(start(hostWith(spec, eth1, tailscale), historyOn(publicEth0, eth1, tailscale))).toBe(expected);
+});
+
+test('a member gives up a temporary address only after it has left, or when the address is gone', () => {
+  const stable = 'eth0 2a00::5/64 *';
+  const facts = hostWith(stable, 'eth0 2a00::a/64 temporary');
+  const network = hostNetworkOf(facts, '2a00::a');
+  expect([
+    start(facts, { network }),
+    start(facts, { network, hasLeft: true }),
+    start(hostWith(stable, 'eth0 2a00::b/64 temporary'), { network }),
+  ]).toEqual(['2a00::a', '2a00::5', '2a00::5']);
+});

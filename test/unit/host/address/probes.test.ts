@@ -131,6 +131,20 @@ describe('skipping sources that cannot change the chosen address', () => {
     expect(cloud).toMatchObject({ state: 'found', value: { address: '10.0.0.7' } });
   });
 
+  test.each(['0.0.0.0', '127.0.0.1', 'localhost', '$HOST_IP'])(
+    'HOST_IP=%s does not keep the agent from cloud metadata',
+    async (value) => {
+      const http: HttpRequest = () => Promise.resolve({ status: 200, headers: {}, body: '10.0.0.7' });
+      const { deps } = setUp({ files: { ...inDocker, ...onEc2 }, variables: { HOST_IP: value }, http });
+      const hostAddress = { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 };
+      for (const each of [options, { ...options, hostAddress }])
+        expect((await collectFacts(deps, each)).cloud).toMatchObject({
+          state: 'found',
+          value: { address: '10.0.0.7' },
+        });
+    },
+  );
+
   test('cloud metadata is not queried without a hint of a cloud provider', async () => {
     const { asked: requests, deps } = setUp({
       files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': 'LENOVO' },

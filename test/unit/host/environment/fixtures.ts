@@ -47,7 +47,10 @@ export const host: EnvironmentFacts = {
 
 /** Builds a host from texts such as `eth0 10.0.0.1/24`. The interface with a final `*` has the default route. */
 export function hostWith(...specs: readonly string[]): EnvironmentFacts {
-  const interfaces = specs.map((spec) => address(spec.split(' ')[0]!, spec.split(' ')[1]!));
+  const interfaces = specs.map((spec) => {
+    const state = (['tentative', 'temporary', 'deprecated'] as const).find((each) => spec.includes(each));
+    return { ...address(spec.split(' ')[0]!, spec.split(' ')[1]!), ...(state && { state }) };
+  });
   const defaultInterface = specs.find((spec) => spec.endsWith('*'))?.split(' ')[0] ?? null;
   return { ...host, interfaces: [address('lo', '127.0.0.1/8'), ...interfaces], defaultInterface };
 }
