@@ -21,10 +21,10 @@ type Document = Readonly<Record<string, unknown>>;
 const documents = (value: unknown): readonly Document[] =>
   Array.isArray(value) ? value.filter((each): each is Document => typeof each === 'object' && each !== null) : [];
 const texts = (value: unknown): readonly string[] =>
-  Array.isArray(value) ? value.filter((each) => typeof each === 'string') : [];
+  Array.isArray(value) ? value.filter((each) => typeof each === 'string' && each !== '') : [];
 
 /**
- * Returns the unique private IPv4 addresses.
+ * Returns the unique private IPv4 addresses, and the IPv6 addresses of the tasks that have none.
  * @throws Error if {@link callAws} fails, or if tasks match but none has an address.
  */
 export async function discoverTasks(client: AwsClient, filter: TaskFilter): Promise<readonly string[]> {
@@ -61,9 +61,13 @@ export async function discoverTasks(client: AwsClient, filter: TaskFilter): Prom
 }
 
 function addressesOf(task: Document): readonly string[] {
-  return documents(task['attachments'])
+  const ipv4 = documents(task['attachments'])
     .flatMap(({ details }) => documents(details))
-    .flatMap(({ name, value }) => (name === 'privateIPv4Address' && typeof value === 'string' ? [value] : []));
+    .flatMap(({ name, value }) => (name === 'privateIPv4Address' ? texts([value]) : []));
+  if (ipv4.length > 0) return ipv4;
+  return documents(task['containers'])
+    .flatMap(({ networkInterfaces }) => documents(networkInterfaces))
+    .flatMap(({ ipv6Address }) => texts([ipv6Address]));
 }
 
 async function listAll(

@@ -563,6 +563,17 @@ describe('ECS discovery', () => {
     expect(actions).toEqual(['ListClusters ', 'ListTasks a', 'ListTasks a+', 'DescribeTasks a', 'ListTasks b']);
   });
 
+  test('ECS discovery takes the IPv6 address of a task that has no IPv4 address', async () => {
+    const containers = (ipv6Address: string): object[] => [1, 2].map(() => ({ networkInterfaces: [{ ipv6Address }] }));
+    const { respond } = api([
+      { ...task('server'), containers: containers('2600:1f14::1') },
+      { ...task('server', '10.0.2.2'), containers: containers('2600:1f14::2') },
+      { ...task('web'), containers: containers('2600:1f14::3') },
+    ]);
+    const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: respond } });
+    expect(await resolve(`provider=aws service=ecs ${tags}`)).toEqual(['2600:1f14::1', '10.0.2.2']);
+  });
+
   test('ECS discovery can be limited to one cluster and family', async () => {
     const { actions, respond } = api([task('server', '10.0.2.1')]);
     const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: respond } });
