@@ -1,6 +1,7 @@
 /** Suggests a fix for start-up errors whose messages do not contain one. */
+import { dirname, relative, resolve, sep } from 'node:path';
 import type { Config } from '../../base/config/index.ts';
-import { fieldsOf } from '../../base/lib/index.ts';
+import { fieldsOf, ipFamily, quoteForPasting } from '../../base/lib/index.ts';
 
 /** Binding a port below this number requires privileges. */
 const firstUnprivilegedPort = 1024;
@@ -15,15 +16,29 @@ const flagOfPort = {
   serfWan: '-serf-wan-port',
 } as const satisfies Partial<Record<keyof Config['ports'], string>>;
 
-export function startupErrorHint(error: unknown, { ports }: Pick<Config, 'ports'>): string | undefined {
+export function startupErrorHint(error: unknown, config: Pick<Config, 'ports' | 'dataDir'>): string | undefined {
   if (!(error instanceof Error)) return undefined;
   // The listeners of gossip and RPC word their errors as Go does, and keep the system's error as the cause.
-  return portHint(error.cause ?? error, ports) ?? engineHint(error) ?? directoryHint(error);
+  return pathHint(error, config.dataDir) ?? listenerHint(error.cause ?? error, config.ports) ?? engineHint(error);
 }
 
-function portHint(systemError: unknown, ports: Config['ports']): string | undefined {
-  const { syscall, code, port } = fieldsOf(systemError) ?? {};
-  if ((syscall !== 'listen' && syscall !== 'bind') || typeof port !== 'number') return undefined;
+function listenerHint(systemError: unknown, ports: Config['ports']): string | undefined {
+  const { syscall, code, address, port } = fieldsOf(systemError) ?? {};
+  if (syscall !== 'listen' && syscall !== 'bind') return undefined;
+  // Node.js reports the port -1 for a Unix socket.
+  if (typeof port === 'number' && port >= 0) return portHint(code, port, ports);
+  return typeof address === 'string' && ipFamily(address) === 0 ? socketHint(code, address) : undefined;
+}
+
+function socketHint(code: unknown, path: string): string | undefined {
+  const alternative = 'or choose another path for the socket in the block "addresses"';
+  if (code === 'EADDRINUSE') return `${path} exists, and may belong to another agent: remove it, ${alternative}`;
+  // Node.js also reports a missing directory as EACCES.
+  if (code !== 'EACCES' && code !== 'EPERM' && code !== 'EROFS') return undefined;
+  return `the directory ${dirname(path)} must exist and be writable for user ${userId()}: correct that, ${alternative}`;
+}
+
+function portHint(code: unknown, port: number, ports: Config['ports']): string | undefined {
   const [, flag] = Object.entries(flagOfPort).find(([name]) => ports[name as keyof typeof flagOfPort] === port) ?? [];
   if (flag === undefined) return undefined;
   if (code === 'EADDRINUSE') {
@@ -43,7 +58,14 @@ function engineHint(error: Error): string | undefined {
   return 'correct or remove the variable DOCKER_HOST or the flag -docker-host: without them, the agent uses the local engine if there is one';
 }
 
-function directoryHint({ code, path }: NodeJS.ErrnoException): string | undefined {
+function pathHint({ code, path }: NodeJS.ErrnoException, dataDir: Config['dataDir']): string | undefined {
   if (path === undefined || (code !== 'EACCES' && code !== 'EPERM' && code !== 'EROFS')) return undefined;
-  return 'choose a directory that this user can write to with -data-dir, or change the owner of this directory (chown)';
+  if (!dataDir || relative(dataDir, path).split(sep)[0] === '..')
+    return `user ${userId()} cannot use ${path}: choose another path, or change its permissions or those of its directory`;
+  if (code === 'EROFS')
+    return 'the data directory is on a read-only file system: mount a writable volume there, or choose another directory with -data-dir';
+  const directory = quoteForPasting(resolve(dataDir));
+  return `user ${userId()} cannot write to the data directory: choose another one with -data-dir, or, if only the agent uses it, run "mkdir -p ${directory} && chown -R ${userId()} ${directory}" as root. For a container, run that on the host, with the path of the mounted directory`;
 }
+
+const userId = (): number | undefined => process.getuid?.();

@@ -1,3 +1,8 @@
+import { once } from 'node:events';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startupErrorHint } from '../../../../src/agent/startup/error-hints.ts';
 import { loadConfig } from '../../../../src/base/config/index.ts';
@@ -40,12 +45,28 @@ test.each<[string, (at: SocketAddress) => Promise<{ readonly local: SocketAddres
   onTestFinished(() => void first.close());
   const error: unknown = await listen(first.local).catch((failure: unknown) => failure);
   const ports = { ...config.ports, serfLan: first.local.port };
-  expect(startupErrorHint(error, { ports })).toMatch(/ is in use, .* -serf-lan-port$/);
+  expect(startupErrorHint(error, { ...config, ports })).toMatch(/ is in use, .* -serf-lan-port$/);
 });
 
-test('an unwritable directory gets a hint about -data-dir', () => {
-  const error = Object.assign(new Error("EACCES: permission denied, mkdir '/x'"), { code: 'EACCES', path: '/x' });
-  expect(startupErrorHint(error, config)).toContain('-data-dir');
+test.each([
+  ['EACCES', '/data', /mkdir -p \/data && chown -R \d+ \/data"/],
+  ['EACCES', '/data/raft', /chown -R \d+ \/data"/],
+  ['EROFS', '/data', /read-only file system/],
+  ['EACCES', '/run/agent.pid', /^user \d+ cannot use \/run\/agent\.pid: choose another path/],
+  ['EACCES', '/data-2/agent.pid', /^user \d+ cannot use /],
+])('%s for the path %s gets a hint', (code, path, advice) => {
+  const error = Object.assign(new Error(code), { code, path });
+  expect(startupErrorHint(error, { ...config, dataDir: '/data' })).toMatch(advice);
+});
+
+test.each([
+  ['missing/http.sock', /missing must exist and be writable/],
+  ['file', /file exists, .* remove it/],
+])('the error of the Unix socket %s gets a hint about its path', async (name, advice) => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'hints-'));
+  writeFileSync(join(directory.path, 'file'), '');
+  const [error] = await once(createServer().listen(join(directory.path, name)), 'error');
+  expect(startupErrorHint(error, config)).toMatch(advice);
 });
 
 test.each(['ssh://me@example.test', '/run/docker.sock'])(
