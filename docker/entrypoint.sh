@@ -6,6 +6,9 @@
 #   PORTOLAN_BIND_INTERFACE     the network interface for cluster traffic
 #   PORTOLAN_CLIENT_INTERFACE   the network interface for HTTP and DNS, in addition to loopback
 #
+# As in that image, CONSUL_BIND and CONSUL_CLIENT hold a whole flag, such as `-bind=10.0.0.5`, and override its two
+# interface variables.
+#
 # These variables have no second name. compose/host sets the last two to `true`.
 #
 #   PORTOLAN_BIND_ADDR              the address for cluster traffic, which overrides PORTOLAN_BIND_INTERFACE
@@ -16,13 +19,63 @@
 # The target `compat` sets PORTOLAN_COMPAT. It then also reads CONSUL_CONFIG_DIR, and drops root in compat-agent.sh.
 set -eu
 
-# Prints a template that the agent expands to the IPv4 address of an interface.
+# Prints the addresses of the interface $1 in the IP family $2, in the kernel's order. Options for `ip` may follow.
+list_addresses() {
+  device=$1 family=$2
+  shift 2
+  ip -o "-$family" address show dev "$device" "$@" 2>/dev/null | sed -n 's/^[^ ]* *[^ ]* *inet6* \([^ /]*\).*/\1/p'
+}
+
+# Prints the first IPv4 address of the interface $1, which the variable $2 names. A link-local one is the last resort.
+# For IPv6, it prints a template, because the agent knows which addresses are stable.
 interface_address() {
-  [ -e "/sys/class/net/$1" ] || {
+  [ -e "/sys/class/net/$1" ] || ip link show dev "$1" >/dev/null 2>&1 || {
     echo "==> $2=$1: there is no such interface in this container. Use one of: $(ls -x /sys/class/net)" >&2
     exit 1
   }
-  printf '{{ GetInterfaceIP "%s" }}' "$1"
+  link_local=''
+  for address in $(list_addresses "$1" 4); do
+    case $address in
+      169.254.*) link_local=${link_local:-$address} ;;
+      *) echo "$address" && return ;;
+    esac
+  done
+  if [ -n "$link_local" ] && [ -z "$(list_addresses "$1" 6 scope global)" ]; then
+    echo "$link_local"
+  else
+    printf '{{ GetInterfaceIP "%s" }}' "$1"
+  fi
+}
+
+# Prints the IPv4 address of the interface $1 that the agent has stored, so that it keeps its network.
+stored_address() {
+  for address in $(list_addresses "$1" 4); do
+    grep -qsF "\"$address\"" /portolan/data/network.json "${CONSUL_DATA_DIR:-/consul/data}/network.json" || continue
+    echo "$address" && return
+  done
+  return 1
+}
+
+# Prints the addresses for HTTP and DNS on an interface. The arguments are those of `interface_address`.
+client_addresses() {
+  chosen=$(interface_address "$@") || exit
+  # The agent also listens on loopback for CLI commands inside the container, especially the HEALTHCHECK.
+  addresses=127.0.0.1
+  [ "$chosen" = 127.0.0.1 ] || addresses="$addresses $chosen"
+  # Containers may expect the agent at a link-local address that precedes the chosen one.
+  first=$(list_addresses "$1" 4 | sed -n 1p)
+  case " $addresses " in *" $first "*) ;; *) addresses=$addresses${first:+ $first} ;; esac
+  echo "$addresses"
+}
+
+# Succeeds if the value $1 of the variable $2 is a flag. Older images of Consul ignore these variables, so any other value
+# must not stop the agent.
+is_flag() {
+  case $1 in
+    -*) return 0 ;;
+    ?*) echo "==> $2=$1 is ignored, because it is not a flag. Write $2=$3=$1" >&2 ;;
+  esac
+  return 1
 }
 
 # The file's name has the container's ID, so that a new container on the same volume joins again. Docker and Podman mount
@@ -88,19 +141,27 @@ if [ "${1:-}" = agent ]; then
   [ "${PORTOLAN_STAY_OUT_AFTER_LEAVE:-}" != true ] || stay_out_after_leave
   [ "${PORTOLAN_KEEP_LOOPBACK:-}" != true ] || set -- -hcl 'addresses { keep_loopback = true }' "$@"
   [ "${PORTOLAN_RESIDENT_CHECK_SHELL:-}" != true ] || set -- -hcl 'performance { resident_check_shell = true }' "$@"
-  bind="${PORTOLAN_BIND_INTERFACE:-${CONSUL_BIND_INTERFACE:-}}"
-  client="${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}}"
-  if [ -n "$client" ]; then
-    address=$(interface_address "$client" PORTOLAN_CLIENT_INTERFACE)
-    # The agent also listens on loopback for CLI commands inside the container, especially the HEALTHCHECK.
-    set -- -client "127.0.0.1 $address" "$@"
+  # CONSUL_BIND and CONSUL_CLIENT are split into words, but an address such as [::] is not a file name pattern.
+  set -f
+  if [ -z "${PORTOLAN_CLIENT_INTERFACE:-}" ] && is_flag "${CONSUL_CLIENT:-}" CONSUL_CLIENT -client; then
+    # shellcheck disable=SC2086
+    set -- $CONSUL_CLIENT "$@"
+  elif client=${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}} && [ -n "$client" ]; then
+    prefix=${PORTOLAN_CLIENT_INTERFACE:+PORTOLAN}
+    addresses=$(client_addresses "$client" "${prefix:-CONSUL}_CLIENT_INTERFACE")
+    set -- -client "$addresses" "$@"
   fi
   if [ -n "${PORTOLAN_BIND_ADDR:-}" ]; then
     set -- -bind "$PORTOLAN_BIND_ADDR" "$@"
-  elif [ -n "$bind" ]; then
-    address=$(interface_address "$bind" PORTOLAN_BIND_INTERFACE)
+  elif [ -z "${PORTOLAN_BIND_INTERFACE:-}" ] && is_flag "${CONSUL_BIND:-}" CONSUL_BIND -bind; then
+    # shellcheck disable=SC2086
+    set -- $CONSUL_BIND "$@"
+  elif bind=${PORTOLAN_BIND_INTERFACE:-${CONSUL_BIND_INTERFACE:-}} && [ -n "$bind" ]; then
+    prefix=${PORTOLAN_BIND_INTERFACE:+PORTOLAN}
+    address=$(stored_address "$bind" || interface_address "$bind" "${prefix:-CONSUL}_BIND_INTERFACE")
     set -- -bind "$address" "$@"
   fi
+  set +f
   # Only the variable's name is passed, because its value may contain secrets and every user can read a command line.
   if [ -n "${PORTOLAN_LOCAL_CONFIG:-}" ]; then
     set -- "$@" -hcl-env PORTOLAN_LOCAL_CONFIG

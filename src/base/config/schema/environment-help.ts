@@ -93,10 +93,13 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
   'Container image': {
     'PORTOLAN_LOCAL_CONFIG, CONSUL_LOCAL_CONFIG':
       'Agent configuration in JSON or HCL. It is applied after all configuration files.',
-    'PORTOLAN_BIND_INTERFACE, CONSUL_BIND_INTERFACE': 'The network interface for cluster traffic, such as `eth0`.',
+    'PORTOLAN_BIND_INTERFACE, CONSUL_BIND_INTERFACE':
+      'The network interface for cluster traffic, such as `eth0` or `lo`. The agent takes the IPv4 address that it has used before, or else the first one. A link-local address is the last choice, after IPv6.',
     PORTOLAN_BIND_ADDR: 'The address for cluster traffic, as with `-bind`. It overrides `PORTOLAN_BIND_INTERFACE`.',
     'PORTOLAN_CLIENT_INTERFACE, CONSUL_CLIENT_INTERFACE':
       'The network interface for HTTP and DNS, in addition to loopback.',
+    'CONSUL_BIND, CONSUL_CLIENT':
+      'A whole flag, such as `-bind=10.0.0.5` or `-client=0.0.0.0`. It overrides the interface variable with the prefix `CONSUL_`.',
     PORTOLAN_KEEP_LOOPBACK: 'With `true`, as in `compose/host`, the agent has the setting `addresses.keep_loopback`.',
     PORTOLAN_RESIDENT_CHECK_SHELL: 'With `true`, the agent has the setting `performance.resident_check_shell`.',
     PORTOLAN_STAY_OUT_AFTER_LEAVE:
