@@ -1,6 +1,6 @@
 #!/bin/sh
-# Starts the agent of the target `compat` from root. It makes the data directory writable, and then switches to an
-# unprivileged user. The arguments are the agent's flags.
+# Starts the agent of the target `compat` from root. It makes the data directory writable and the configuration
+# directory readable, and then switches to an unprivileged user. The arguments are the agent's flags.
 set -eu
 
 default_directory=/portolan/data
@@ -92,6 +92,21 @@ if [ "$sole_user" != "$uid" ]; then
   take_ownership "$directory"
   [ -z "$spare_directory" ] || take_ownership "$spare_directory"
 fi
+
+# Only the image's own configuration directories change their owner, and only if the agent could not start otherwise.
+# Their files stay as they are.
+for config_directory in /portolan/config "${CONSUL_CONFIG_DIR:-/consul/config}"; do
+  case " $* " in *" -config-dir $config_directory "*) ;; *) continue ;; esac
+  [ -d "$config_directory" ] || continue
+  case $(stat -L -c %u:%A "$config_directory") in "$uid":* | *:d???r?[xs]r?[xt]) continue ;; esac
+  ! $as_user test -r "$config_directory" -a -x "$config_directory" || continue
+  if chown "$uid:$gid" "$config_directory" 2>/dev/null; then
+    echo "==> Changed the owner of $config_directory to $uid:$gid, so that the agent can read it" >&2
+  else
+    echo "==> User $uid cannot read $config_directory, and its owner cannot be changed." \
+      "Run 'chown $uid' for that directory on the host, or set CONSUL_UID to its owner" >&2
+  fi
+done
 
 kept=-all
 ! has 10 || kept=$kept,+net_bind_service

@@ -1,9 +1,9 @@
 // Runs the kinds of Compose files that are written for the images of Consul and registrator.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
@@ -284,6 +284,85 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       .poll(() => inside('a', 'nslookup -type=a consul.service.consul 127.0.0.1'), pollOptions)
       .toMatch(/consul\.service\.consul\nAddress: 127\.0\.0\.1/);
     expect(statSync(join(folder, 'data/raft'))).toMatchObject({ uid: 101, gid: 1001 });
+  });
+
+  test("root's private configuration directory changes its owner, but its files and a readable directory do not", async () => {
+    for (const name of ['private', 'readable']) write(`${name}/agent.json`, { datacenter: name });
+    execFileSync('sh', ['-ec', 'chmod 700 private; chmod 755 readable; chmod 644 */agent.json'], { cwd: folder });
+    await up({ a: { image: compat, command: server, volumes: ['./private:/consul/config:ro'] } });
+    expect(await build.engine.docker('wait', 'test-a-1')).toBe('1');
+    expect(await logOf('a')).toContain("Run 'chown 100' for that directory on the host");
+    for (const name of ['private', 'readable']) {
+      await up({ a: { image: compat, command: server, volumes: [`./${name}:/consul/config`] } });
+      await expect.poll(() => inside('a', 'consul catalog datacenters'), pollOptions).toBe(name);
+      await compose('down', '--timeout=0');
+    }
+    const owners = ['private', 'private/agent.json', 'readable'].map((path) => statSync(join(folder, path)).uid);
+    expect(owners).toEqual([100, 0, 0]);
+  });
+
+  test('a copy of /bin/consul works in this image, and says in another one what to do', async () => {
+    const volumes = ['./shared:/shared'];
+    await up({ a: { image: compat, volumes } });
+    expect(await inside('a', 'cp -a /bin/consul /shared && /shared/consul version')).toMatch(/Portolan/i);
+    const copy = build.cli(['run', '--rm', '-v', `${folder}/shared:/shared`, 'busybox:1.36', '/shared/consul', 'info']);
+    await expect(copy).rejects.toThrow(/does not have Portolan.*docker exec CONTAINER consul/);
+  });
+
+  test("-dev registers containers once it has the socket's group, which its log names", async () => {
+    const a = { image: compat, volumes: [`${build.socket}:/var/run/docker.sock`] };
+    const web = { image: 'acme/one', ports: ['80'], labels: { SERVICE_NAME: 'web' } };
+    const group = await build.socketGroup();
+    await up({ a, web });
+    await expect.poll(() => logOf('a'), pollOptions).toMatch(new RegExp(`--group-add ${group}.*group_add`));
+    await up({ a: { ...a, group_add: [group] }, web });
+    await expect.poll(() => request('catalog/services'), pollOptions).toContain('"web');
+  });
+
+  test("-dev registers containers with a socket of root's group once it has the variable that its log names", async () => {
+    const { gid } = statSync(build.socket);
+    chownSync(build.socket, 0, 0);
+    onTestFinished(() => chownSync(build.socket, 0, gid));
+    const a = { image: compat, volumes: [`${build.socket}:/var/run/docker.sock`] };
+    const web = { image: 'acme/one', ports: ['80'], labels: { SERVICE_NAME: 'web' } };
+    await up({ a, web });
+    await expect.poll(() => logOf('a'), pollOptions).toContain('CONSUL_GID=0');
+    await up({ a: { ...a, environment: { CONSUL_GID: '0' } }, web });
+    await expect.poll(() => request('catalog/services'), pollOptions).toContain('"web');
+  });
+
+  test('the advice for an unwritable data directory makes the agent start', async () => {
+    await up({ a: { image: 'portolan', command: server, volumes: ['./data:/portolan/data'] } });
+    expect(await build.engine.docker('wait', 'test-a-1')).toBe('1');
+    const [, command = ''] = /run "(.*)" as root/.exec(await logOf('a')) ?? [];
+    execFileSync('sh', ['-c', command.replaceAll('/portolan/data', join(folder, 'data'))]);
+    await compose('start');
+    await putKey();
+  });
+
+  test.each([
+    ['lo', { CONSUL_BIND_INTERFACE: 'lo', CONSUL_CLIENT_INTERFACE: 'lo' }, '', '127.0.0.1'],
+    ['a link-local address', {}, '169.254.1.1/32', '169.254.1.1'],
+    ['several addresses', {}, '10.70.0.5/16 10.70.0.99/32', '10.70.0.5'],
+    ['only IPv6', {}, 'fd00::5/64', 'fd00::5'],
+    [
+      'whole flags',
+      { CONSUL_BIND: '-bind=10.71.0.5', CONSUL_CLIENT: '-client=0.0.0.0' },
+      '10.70.0.5/24 10.71.0.5/24',
+      '10.71.0.5',
+    ],
+  ])('the variables for addresses work with %s', async (_, variables, addresses, expected) => {
+    const script = [
+      'echo 0 >/proc/sys/net/ipv6/conf/default/disable_ipv6; echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad',
+      'ip link add test0 up type veth peer name peer0; ip link set peer0 up',
+      ...(addresses.match(/\S+/g) ?? []).map((address) => `ip address add ${address} dev test0`),
+      `exec docker-entrypoint.sh ${server}`,
+    ];
+    const environment = { CONSUL_BIND_INTERFACE: 'test0', CONSUL_CLIENT_INTERFACE: 'test0', ...variables };
+    await up({ a: { image: compat, privileged: true, environment, command: ['sh', '-ec', script.join('\n')] } });
+    const host = expected.includes(':') ? `[${expected}]` : expected;
+    const leader = (): Promise<string> => inside('a', `curl -gfsS ${host}:8500/v1/status/leader`);
+    await expect.poll(leader, pollOptions).toBe(`"${host}:8300"`);
   });
 
   test("the migration guide's application starts when a slow agent has a leader", async () => {

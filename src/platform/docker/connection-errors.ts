@@ -88,6 +88,9 @@ function describeDenial({ socketPath }: SocketEndpoint, isInContainer: boolean):
     const fix = isInContainer ? 'With SELinux, add "--security-opt label=disable"' : 'Check the audit log';
     return `this process has the socket's group ${file.gid}, so a security module may have denied the access. ${fix}`;
   }
+  // That image starts as root, so it cannot tell whether the user has added this group, and always drops it.
+  if (file.gid === 0 && process.env['PORTOLAN_COMPAT'] === 'true')
+    return 'the socket has the group of root. Start the container with the variable CONSUL_GID=0';
   if (isInContainer) {
     // With Docker Desktop and rootless Docker, the group differs from the one that the host shows.
     return (
