@@ -83,6 +83,7 @@ test('the history has the stored network, or the address in the gossip snapshot 
   await files.write('serf/local.snapshot', 'alive: n0 10.8.0.5:8301\nalive: n1 10.8.0.1:8301\nleave\n');
   expect(await open().readHistory(configWith({}))).toEqual({
     earlierAgent: { address: '10.8.0.5' },
+    hasLeft: true,
     members: { hasMembers: true },
   });
 });
