@@ -44,6 +44,10 @@ export interface RegistratorDeps {
   readonly onEngineUp?: () => void;
   /** Called after a connection to the engine, with the services whose host ports now belong to other containers. */
   readonly onServicesOutdated?: (serviceIds: readonly string[]) => void;
+  /** Called after each step that has written the services of a running container. */
+  readonly onServicesRunning?: (serviceIds: readonly string[]) => void;
+  /** Returns the start time of the container run for which an earlier process wrote these services, if it is known. */
+  readonly restoredRunOf?: (serviceIds: readonly string[]) => string | undefined;
   /**
    * Called after each full reconciliation, with the engine ID of the ownership metadata.
    * @param tracked The services of the containers that the registrator compares.
