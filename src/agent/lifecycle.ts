@@ -304,14 +304,13 @@ export class AgentLifecycle {
   async #stopTasksAndLeave(components: Components, mode: 'leave' | 'stop'): Promise<void> {
     const { addresses, watches, remoteExec, registrators, sync, coordinateReports, joins, role, membership } =
       components;
-    const services =
-      mode === 'leave' && !this.#settings.config.registrator.leaveServices ? 'deregister-all' : 'leave-services';
     addresses.hostAddress.stop();
     components.deployed.stop();
     components.hostReporter.stop();
     watches.stop();
     remoteExec.stop();
-    await Promise.all(registrators.map((registrator) => registrator.stop(services)));
+    await Promise.all(registrators.map((registrator) => registrator.stop('leave-services')));
+    if (mode === 'leave' && this.#isMember) await components.restoredContainers.prepareLeave(registrators);
     sync.stop();
     coordinateReports.stop();
     for (const join of joins) join.stop();

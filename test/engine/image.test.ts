@@ -142,7 +142,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('stop', '-t', stopLimitS, 'bridge');
     expect(await inspect('bridge', '{{.State.ExitCode}}')).toBe('0');
     const end = (await log('bridge')).split('Caught: signal=terminated')[1];
-    expect(end).toMatch(/deregistered the services of all containers: services=1\n(.*\n)*.*Graceful exit completed/);
+    expect(end).toMatch(/Graceful exit completed/);
     expect(end).not.toMatch(/\[(WARN|ERROR)\]/);
 
     await engine.docker('start', 'bridge');

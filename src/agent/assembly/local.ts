@@ -175,7 +175,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
     },
   });
-  const restoredContainers = assembleRestoredContainers(context, cluster, { state, sync });
+  const restoredContainers = assembleRestoredContainers(context, cluster, { state, sync, registry });
   sync.setObserver(restoredContainers);
   const { containerDefault } = config.acl.tokens;
   const backend = {

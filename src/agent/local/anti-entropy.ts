@@ -32,7 +32,7 @@ import { FailedSyncItems } from '../failed-sync-items.ts';
 import { BlockedRegistrations } from './blocked-registrations.ts';
 import { sameCheck, sameService, sameValue } from './catalog-comparison.ts';
 import { EarlyRetries } from './early-retries.ts';
-import type { LocalState, Origin, Removal } from './local-state.ts';
+import type { LocalCheck, LocalState, Origin, Removal } from './local-state.ts';
 
 /** The interval between full syncs, in ms. A random jitter of up to the same length is added. */
 const fullSyncIntervalMs = 60_000;
@@ -471,18 +471,26 @@ export class AntiEntropy {
     if (!this.#nodeInfoInSync) await this.#syncNodeInfo();
     this.#blocked.nodeAccepted();
     const items = this.#failedItems;
+    const sendCheck = (id: string): Promise<void> => items.send(`check ${id}`, () => this.#syncCheck(id));
     items.beginRound();
     await this.#sendRemovals('service', state.removedServices);
+    // The services of a node in maintenance mode would count as healthy until the catalog has that check.
+    if (state.dirtyServices.size > 0) await this.#sendEach(this.#criticalNodeChecks(), sendCheck);
     await this.#sendEach(state.dirtyServices, (id) => items.send(`service ${id}`, () => this.#syncService(id)));
     await this.#sendRemovals('check', state.removedChecks);
     await this.#sendEach(this.#dirtyChecksByService(), async (ids) => {
-      for (const id of ids) await items.send(`check ${id}`, () => this.#syncCheck(id));
+      for (const id of ids) await sendCheck(id);
     });
     const retries = items.retries();
     await this.#sendEach(retries, (send) => send());
     // Items that had failed earlier were sent after all others, and thus out of order. A full sync is requested to
     // verify that the catalog is correct.
     if (retries.length > 0) this.#fullDue = true;
+  }
+
+  #criticalNodeChecks(): readonly string[] {
+    const state = this.#state;
+    return [...state.checkIdsOf('')].filter((id) => isCriticalFromApi(state.checks.get(id)!));
   }
 
   /**
@@ -543,10 +551,12 @@ export class AntiEntropy {
     const local = state.services.get(id);
     if (!local || local.inSync) return;
     const { service } = local;
-    // The checks are sent with the service, so that it never appears in the catalog without them.
+    if (state.isWithdrawn(id)) return state.markServiceInSync(id, service);
+    // The checks are sent with the service, so that it never appears in the catalog without them. A check with another
+    // token is sent separately, unless it is a critical one from the API, such as an operator's drain.
     const checks = [...state.checkIdsOf(id)]
       .map((checkId) => state.checks.get(checkId)!)
-      .filter((entry) => !entry.inSync && this.tokenOf(entry) === this.tokenOf(local))
+      .filter((entry) => !entry.inSync && (this.tokenOf(entry) === this.tokenOf(local) || isCriticalFromApi(entry)))
       .map((entry) => entry.check);
     const token = this.tokenOf(local);
     const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
@@ -558,7 +568,7 @@ export class AntiEntropy {
     }
     if (rejection !== undefined) {
       await this.#logRejected(`service ${id}`, 'Service registration', { service: id }, rejection, token);
-      this.#retryEarly(`service ${id}`, rejection, () => this.#markServiceAndChecksDirty(id));
+      this.#retryEarly(`service ${id}`, rejection, () => state.markServiceAndChecksDirty(id));
       return;
     }
     this.#logSynced(`service ${id}`, readinessMessages.serviceSynced, { service: id }, local.origin);
@@ -571,6 +581,7 @@ export class AntiEntropy {
     const local = state.checks.get(id);
     if (!local || local.inSync) return;
     const { check } = local;
+    if (state.isWithdrawn(check.ServiceID)) return state.markCheckInSync(id, check);
     // A check is skipped while its service is unsynced, which happens if the service was registered during this sync.
     // The next sync sends the service and the check together.
     if (state.services.get(check.ServiceID)?.inSync === false) return;
@@ -605,7 +616,7 @@ export class AntiEntropy {
   /** Sends a service again with all of its checks. Without a failing one, it would count as healthy. */
   async #restoreService(id: string): Promise<void> {
     const state = this.#state;
-    this.#markServiceAndChecksDirty(id);
+    state.markServiceAndChecksDirty(id);
     await this.#syncService(id);
     // The checks with another token than the service's are still unsynced.
     for (const checkId of [...state.checkIdsOf(id)]) {
@@ -614,11 +625,6 @@ export class AntiEntropy {
       if (this.#blocked.has(`service ${id}`)) state.markCheckInSync(checkId, check);
       else await this.#syncCheck(checkId, false);
     }
-  }
-
-  #markServiceAndChecksDirty(id: string): void {
-    this.#state.markServiceDirty(id);
-    for (const checkId of this.#state.checkIdsOf(id)) this.#state.markCheckDirty(checkId);
   }
 
   /** @param markDirty makes the next round send the item again. */
@@ -656,7 +662,7 @@ export class AntiEntropy {
       for (const { check } of state.checksIgnoringCase(id)) state.markCheckDirty(check.CheckID);
       return;
     }
-    for (const { service } of state.servicesIgnoringCase(id)) this.#markServiceAndChecksDirty(service.ID);
+    for (const { service } of state.servicesIgnoringCase(id)) state.markServiceAndChecksDirty(service.ID);
   }
 
   /**
@@ -795,6 +801,11 @@ export class AntiEntropy {
   #agentToken(): string {
     return this.#acl?.agent() ?? '';
   }
+}
+
+/** Such a check was authorized when it was registered. Maintenance mode is one of them. */
+function isCriticalFromApi({ origin, check }: LocalCheck): boolean {
+  return origin === 'api' && check.Status === 'critical';
 }
 
 /** Returns whether the servers have processed a request and refused it. */

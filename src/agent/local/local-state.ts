@@ -32,7 +32,7 @@ export interface LocalService {
   readonly service: NodeService;
   readonly token: string;
   readonly origin: Origin;
-  /** Whether the catalog is known to contain exactly this record. */
+  /** Whether the catalog is known to contain exactly this record, or the record must not be sent. */
   inSync: boolean;
 }
 
@@ -90,6 +90,7 @@ export class LocalState {
   readonly #serviceRecords = new SnapshotMap<NodeService>();
   readonly #checkRecords = new SnapshotMap<HealthCheck>();
   readonly #checksOfService = new Map<string, Set<string>>();
+  readonly #withdrawn = new Set<string>();
   /** The number of services on each port. */
   readonly #ports = new Map<number, number>();
   /**
@@ -220,6 +221,31 @@ export class LocalState {
     this.#onEvent({ kind: 'gone', service: entry.service });
     this.#changed(true, id);
     return true;
+  }
+
+  /** Whether the service and its checks are kept out of the catalog. */
+  isWithdrawn(serviceId: string): boolean {
+    return this.#withdrawn.has(serviceId);
+  }
+
+  /** Stops sending a service and its checks to the servers, also if it is registered again. */
+  withdrawService(id: string): void {
+    this.#withdrawn.add(id);
+    this.#changed(true, id);
+  }
+
+  /** Removes a withdrawn service from the catalog only. */
+  queueServiceRemoval(id: string): void {
+    const entry = this.#services.get(id);
+    if (entry) this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRejected: false });
+  }
+
+  /** Ends the withdrawal of a service. */
+  publishService(id: string): void {
+    if (!this.#withdrawn.delete(id) || !this.#services.has(id)) return;
+    this.#cancelRemoval(id);
+    this.markServiceAndChecksDirty(id);
+    this.#changed(true, id);
   }
 
   setCheck(given: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
@@ -375,6 +401,11 @@ export class LocalState {
     if (!entry) return;
     entry.inSync = false;
     this.dirtyServices.add(id);
+  }
+
+  markServiceAndChecksDirty(id: string): void {
+    this.markServiceDirty(id);
+    for (const checkId of this.checkIdsOf(id)) this.markCheckDirty(checkId);
   }
 
   markCheckDirty(id: string): void {

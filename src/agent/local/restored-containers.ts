@@ -4,13 +4,15 @@
  *
  * If the host is returning, each service whose port or address Docker chose has a critical check until the registrator
  * has compared it with its container. The host is returning if it has rebooted, if the daemon has a new socket, or if the
- * node has failed or left. Otherwise only the agent has restarted, and the services stay as they are. A service at a
+ * node has failed or was removed. Otherwise only the agent has restarted, and the services stay as they are. A service at a
  * cluster port has that check if the kernel has lost its rule. After a reboot, all services of an engine have it if that
  * engine is known to have shared the agent's kernel, because their containers have ended. That does not apply to an
  * agent in one of the engine's containers: if it runs, the engine has started and has applied the restart policies.
  *
  * Gossip would make a failed node healthy before the catalog has those checks. The agent therefore joins with a tag that
  * makes the leader wait, and removes the tag after its first sync.
+ *
+ * After the agent's own leave, all services have the check, and stay out of the catalog too (withdrawn-services.ts).
  */
 import type { HostModel } from '../../host/host-model/index.ts';
 import type { Clock, ContainerInspect, FileStore, Logger } from '../../base/interfaces/index.ts';
@@ -27,10 +29,12 @@ import {
   hasReusableHostPort,
   managedCheckId,
   ownershipOf,
+  type Registrator,
   type RegistratorDeps,
 } from '../../host/registrator/index.ts';
 import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
 import type { LocalState } from './local-state.ts';
+import type { WithdrawnServices } from './withdrawn-services.ts';
 
 /**
  * How long a returning server waits for its first attempt to sync before it serves lookups, in ms. A sole server depends
@@ -39,6 +43,7 @@ import type { LocalState } from './local-state.ts';
 const firstSyncWaitMs = { withPeers: 2_000, sole: 12_000 } as const;
 const checkOutput =
   'The host or Docker has restarted or was unreachable, and the agent has not yet compared this service with its container.';
+const checkOutputAfterLeave = 'The agent has left the cluster, and has not seen the container run since then.';
 
 /** Identifies one run of an engine without a request to it. A field is omitted if it is unknown. */
 export interface EngineRun {
@@ -59,9 +64,17 @@ interface ComparedRun extends EngineRun {
   readonly sharesKernel?: boolean;
 }
 
+type RegistratorListener = Required<
+  Pick<
+    RegistratorDeps,
+    'onServicesOutdated' | 'onServicesRunning' | 'restoredRunOf' | 'onReconciled' | 'onContainerFound' | 'onEngineDown'
+  >
+>;
+
 interface RestoredContainersDeps {
   readonly state: LocalState;
   readonly host: HostModel;
+  readonly withdrawn: WithdrawnServices;
   readonly sync: Pick<AntiEntropy, 'syncChanges'>;
   /** Undefined if the agent has no data directory or no registrator. */
   readonly files: FileStore | undefined;
@@ -86,6 +99,8 @@ export class RestoredContainers implements SyncObserver {
   readonly #rebooted = new Set<string>();
   /** For each engine, the boot ID of the kernel on which one of its containers was seen. */
   readonly #sharedBootIds = new Map<string, string>();
+  /** For each endpoint that has a registrator, its last full reconciliation. It is undefined before the first one. */
+  readonly #scans = new Map<string, { readonly engine: string; readonly tracked: ReadonlySet<string> } | undefined>();
   #isRestoring = false;
 
   constructor(deps: RestoredContainersDeps) {
@@ -101,6 +116,7 @@ export class RestoredContainers implements SyncObserver {
 
   /** Must be called before gossip starts. */
   async prepare(): Promise<void> {
+    await this.#deps.withdrawn.load();
     this.#runs = (await this.#file.read()).value ?? {};
     for (const [engine, before] of Object.entries(this.#runs)) {
       const now = await this.#deps.currentRun(before.endpoint);
@@ -115,11 +131,15 @@ export class RestoredContainers implements SyncObserver {
 
   /** Must be called after the registrations and the table's ports have been restored, and before the first sync. */
   start(): void {
-    const { state, host } = this.#deps;
+    const { state, host, withdrawn } = this.#deps;
     const { registrations } = host;
+    withdrawn.start();
+    this.#discardUnclaimed();
+    for (const id of withdrawn.ids) this.#withhold(id);
     // Anti-entropy sends the new port of a service before it removes the check.
     host.onChange(({ kind, serviceIds }) => {
-      if (kind === 'confirmations') for (const id of serviceIds) state.removeCheck(restoredCheckPrefix + id);
+      if (kind !== 'confirmations') return;
+      for (const id of serviceIds) if (!withdrawn.has(id)) state.removeCheck(restoredCheckPrefix + id);
     });
     const translated = new Set(host.snapshot.ports.map(({ clusterPort }) => clusterPort));
     for (const [id, { service, origin }] of state.services) {
@@ -134,23 +154,33 @@ export class RestoredContainers implements SyncObserver {
     }
   }
 
+  /** Must be called before the agent leaves the cluster, after the registrators have stopped and while the sync still runs. */
+  async prepareLeave(registrators: readonly Registrator[]): Promise<void> {
+    const knownEngines = Object.entries(this.#runs).flatMap(([id, run]) => (this.#scans.has(run.endpoint) ? id : []));
+    await this.#deps.withdrawn.withdraw(registrators, knownEngines);
+  }
+
   /** Resolves when lookups may start. The catalog of a sole server has the old ports as healthy until the first sync. */
   async readyForLookups(): Promise<void> {
-    const { countServers, clock, sync } = this.#deps;
-    if (countServers === undefined || !this.#isRestoring || this.#restarted.size === 0) return;
+    const { countServers, clock, sync, withdrawn } = this.#deps;
+    const mayBeOutdated = this.#restarted.size > 0 || withdrawn.ids.length > 0;
+    if (countServers === undefined || !this.#isRestoring || !mayBeOutdated) return;
     const waitMs = firstSyncWaitMs[(await countServers()) === 1 ? 'sole' : 'withPeers'];
     await waitAtMost(clock, waitMs, sync.syncChanges());
   }
 
   onCatalogRead({ node, services, checks }: CatalogEntries): void {
-    if (!this.#isRestoring) return;
-    const isHealthy = checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
-    const wasReturning = checks.some(({ CheckID }) => CheckID.startsWith(restoredCheckPrefix));
+    const { state, host, withdrawn } = this.#deps;
     // After a leave, the leader creates the node again. Only the agent adds its tagged addresses and its services, and
     // ACLs may deny the former or hide the latter.
     const isNew = Object.keys(node?.TaggedAddresses ?? {}).length === 0;
     const known = new Set(services.map(({ ID }) => ID));
-    for (const [id, engine] of this.#deps.host.registrations.unconfirmed) {
+    // The catalog still has withdrawn services if the leave has not reached the servers.
+    for (const id of withdrawn.ids) if (known.has(id) || (this.#isRestoring && !isNew)) state.queueServiceRemoval(id);
+    if (!this.#isRestoring) return;
+    const isHealthy = checks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
+    const wasReturning = checks.some(({ CheckID }) => CheckID.startsWith(restoredCheckPrefix));
+    for (const [id, engine] of host.registrations.unconfirmed) {
       if (engine !== undefined && (!isHealthy || wasReturning || (isNew && !known.has(id))))
         this.#withholdIfDynamic(id);
     }
@@ -161,11 +191,15 @@ export class RestoredContainers implements SyncObserver {
   }
 
   /** Returns the callbacks for the registrator of an engine. */
-  listenerFor(
-    endpoint: string,
-  ): Required<Pick<RegistratorDeps, 'onServicesOutdated' | 'onReconciled' | 'onContainerFound' | 'onEngineDown'>> {
+  listenerFor(endpoint: string): RegistratorListener {
+    const { withdrawn } = this.#deps;
     let hasListed = false;
+    this.#scans.set(endpoint, undefined);
     return {
+      onServicesRunning: (ids) => {
+        for (const id of ids) withdrawn.publish(id);
+      },
+      restoredRunOf: (ids) => withdrawn.runOf(ids),
       onServicesOutdated: (ids) => {
         hasListed = true;
         // These ports are known to belong to other containers, even if the host is not returning.
@@ -212,12 +246,23 @@ export class RestoredContainers implements SyncObserver {
    */
   async #onEngineCompared(engine: string, endpoint: string, tracked: ReadonlySet<string>): Promise<void> {
     const { registrations } = this.#deps.host;
+    this.#scans.set(endpoint, { engine, tracked });
+    this.#discardUnclaimed();
     // An engine can have a new ID at the same endpoint, and its registrator then takes over the old services.
     const isThisEngine = (id = ''): boolean => id === engine || this.#runs[id]?.endpoint === endpoint;
     const ids = [...registrations.unconfirmed].flatMap(([id, owner]) => (isThisEngine(owner) ? id : []));
     registrations.confirm(ids.filter((id) => !tracked.has(id)));
     // While the former run stays on disk, another start of the agent withholds the remaining services again.
     if (!ids.some((id) => tracked.has(id))) await this.#save(engine, endpoint);
+  }
+
+  /** Deregisters the withdrawn services that belong to none of the agent's engines, once all of them have been compared. */
+  #discardUnclaimed(): void {
+    const { withdrawn } = this.#deps;
+    const scans = [...this.#scans.values()];
+    const mayBelongToAnEngine = (id: string): boolean =>
+      scans.some((scan) => scan === undefined || scan.tracked.has(id) || scan.engine === withdrawn.engineOf(id));
+    for (const id of withdrawn.ids) if (!mayBelongToAnEngine(id)) withdrawn.discard(id);
   }
 
   /** Returns the IDs of the restored checks that have connected to another address, so that their results are void. */
@@ -239,7 +284,7 @@ export class RestoredContainers implements SyncObserver {
   }
 
   #withhold(serviceId: string): void {
-    const { state, nodeName } = this.#deps;
+    const { state, nodeName, withdrawn } = this.#deps;
     const entry = state.services.get(serviceId);
     const CheckID = restoredCheckPrefix + serviceId;
     if (entry?.origin !== 'registrator' || state.checks.has(CheckID)) return;
@@ -249,7 +294,7 @@ export class RestoredContainers implements SyncObserver {
       Name: 'Restored registration',
       Status: 'critical',
       Notes: '',
-      Output: checkOutput,
+      Output: withdrawn.has(serviceId) ? checkOutputAfterLeave : checkOutput,
       ServiceID: serviceId,
       ServiceName: entry.service.Service,
       ServiceTags: entry.service.Tags,

@@ -62,9 +62,11 @@ export class LocalInstanceOverlay implements OwnInstances {
   setLocalHost(host: LocalHost): void {
     const { state } = host;
     this.#host = host;
-    for (const [id, local] of state.services) this.#services.update(id, local);
+    const published = (id: string): LocalService | undefined =>
+      state.isWithdrawn(id) ? undefined : state.services.get(id);
+    for (const id of state.services.keys()) this.#services.update(id, published(id));
     state.onChange((serviceId, needsSync) => {
-      const local = state.services.get(serviceId);
+      const local = published(serviceId);
       const isReplaced = this.#services.update(serviceId, local);
       if (isReplaced && local !== undefined && this.#canResolveTokens()) this.#loadPermissionsOf(local);
       if (isReplaced || needsSync) this.#changed(serviceId);
@@ -167,6 +169,7 @@ export class LocalInstanceOverlay implements OwnInstances {
       }
       const [local] = state.servicesIgnoringCase(row.Service.ID);
       if (local?.service.Service.toLowerCase() !== row.Service.Service.toLowerCase()) continue;
+      if (state.isWithdrawn(local.service.ID)) continue;
       listed.add(local);
       result.push(this.#localRow(row, local));
     }

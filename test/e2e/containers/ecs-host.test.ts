@@ -148,7 +148,7 @@ test('an awsvpc task keeps its address if the agent restarts while the ECS agent
     expect((await host.explain(id)).services).toMatchObject([{ address: '10.0.4.7' }]);
   };
 
-  // Delete the stored services, as a graceful leave does. The agent must take the address from its address cache file.
+  // Delete the stored services. The agent must take the address from its address cache file.
   await host.agent.stop();
   rmSync(join(host.agent.dataDir, 'services'), { recursive: true, force: true });
   await expectKept();

@@ -6,9 +6,10 @@ import { Persistence } from '../../../src/agent/local/persistence.ts';
 import { createLocalBackend } from '../../../src/agent/local/registrator-backend.ts';
 import { Registry } from '../../../src/agent/local/registry.ts';
 import { type EngineRun, RestoredContainers } from '../../../src/agent/local/restored-containers.ts';
+import { WithdrawnServices } from '../../../src/agent/local/withdrawn-services.ts';
 import { createChecks } from '../../../src/host/checks/index.ts';
 import { EngineError, sleep } from '../../../src/base/interfaces/index.ts';
-import type { NamedCaller } from '../../../src/base/model/index.ts';
+import { CallError, type NamedCaller, noKnownServers } from '../../../src/base/model/index.ts';
 import { createRegistrator, type RegistratorOptions } from '../../../src/host/registrator/index.ts';
 import { createServer, MemoryLog } from '../../../src/cluster/server/index.ts';
 import { reconcileMember } from '../../../src/cluster/server/leader/member-to-catalog.ts';
@@ -33,6 +34,12 @@ const node = {
   Meta: {},
 };
 
+interface RunningAgent {
+  readonly state: LocalState;
+  readonly registry: Registry;
+  stop(isLeaving: boolean): Promise<void>;
+}
+
 export class RestartingHost {
   readonly clock = new VirtualClock({ drain: drainUntilNextTick });
   readonly random: SeededRandom;
@@ -42,6 +49,8 @@ export class RestartingHost {
   readonly faults = new Map<string, 'hangs' | 'fails'>();
   /** The longest delay of a request to the server, in ms. */
   serverLatencyMs = 20;
+  isServerReachable = true;
+  hasRegistrator = true;
   /** It changes when Docker has restarted in a way that the agent can recognize. */
   socketCreatedMs = 0;
   /** Identifies the agent's kernel and machine. */
@@ -54,7 +63,7 @@ export class RestartingHost {
   readonly #files = new MemoryFiles();
   readonly #log: MemoryLog;
   readonly #caller: NamedCaller;
-  #stop: (() => Promise<void>) | undefined;
+  #agent: RunningAgent | undefined;
 
   constructor(seed: number) {
     const { clock, store } = this;
@@ -74,6 +83,7 @@ export class RestartingHost {
     this.#caller = {
       call: async (method, request, signal) => {
         await sleep(clock, this.random.next() * this.serverLatencyMs, signal);
+        if (!this.isServerReachable) throw new CallError(noKnownServers);
         const reply = await caller.call(method, request, signal);
         this.onCatalogChange();
         return reply;
@@ -96,9 +106,19 @@ export class RestartingHost {
     return new Map(passing.map(({ Service, Port }) => [Service, Port]));
   }
 
+  get agent(): Pick<RunningAgent, 'state' | 'registry'> {
+    return this.#agent!;
+  }
+
   async stopAgent(): Promise<void> {
-    await this.#stop?.();
-    this.#stop = undefined;
+    await this.#agent?.stop(false);
+    this.#agent = undefined;
+  }
+
+  /** Stops the agent as a leave does. The leader learns of the leave only from {@link setMemberStatus}. */
+  async leave(): Promise<void> {
+    await this.#agent?.stop(true);
+    this.#agent = undefined;
   }
 
   /** Starts the components in the order of the agent's lifecycle. */
@@ -120,10 +140,13 @@ export class RestartingHost {
       ...{ ...common, state, checks, antiEntropy: sync, persistence: new Persistence({ files, clock, logger }) },
       options: { nodeName: node.Node, scripts: { fromApi: false, fromFiles: false }, sidecarPorts: { min: 0, max: 0 } },
     });
-    const host = hostModelOf({ clock, scannedEngines: [engine.endpoint] });
+    const host = hostModelOf({ clock, scannedEngines: this.hasRegistrator ? [engine.endpoint] : [] });
     let isRestoring = false;
+    const deregister = (id: string) => registry.deregisterService(id, 'registrator');
     const restored = new RestoredContainers({
-      ...{ ...common, state, sync, host, files, nodeName: node.Node, countServers: undefined },
+      withdrawn: new WithdrawnServices({ state, sync, files, clock, logger, deregister }),
+      ...{ ...common, state, sync, host, nodeName: node.Node, countServers: undefined },
+      files: this.hasRegistrator ? files : undefined,
       currentRun: async (endpoint) => ({ endpoint, socketCreatedMs: this.socketCreatedMs, ...this.machine }),
       runsOnThisKernel: async () => this.sharesKernel,
       setRestoring: (value) => {
@@ -132,27 +155,28 @@ export class RestartingHost {
       },
     });
     sync.setObserver(restored);
-    const registrator = createRegistrator({
-      ...{
-        ...common,
-        engine,
-        host,
-        backend: createLocalBackend(state, registry),
+    const registrators = (this.hasRegistrator ? [engine] : []).map(({ endpoint }) =>
+      createRegistrator({
+        ...{ ...common, engine, host, backend: createLocalBackend(state, registry) },
         options: optionsOf({ flapCount: 0, ...this.options }),
-      },
-      ...restored.listenerFor(engine.endpoint),
-    });
+        ...restored.listenerFor(endpoint),
+      }),
+    );
     await restored.prepare();
     if (!isRestoring || this.store.node(node.Node) === undefined) await this.setMemberStatus('alive');
     await registry.restore([], []);
     restored.start();
     sync.start();
-    registrator.start();
-    this.#stop = async () => {
-      sync.stop();
-      const stopping = registrator.stop('leave-services');
+    for (const registrator of registrators) registrator.start();
+    const stop = async (isLeaving: boolean): Promise<void> => {
+      if (!isLeaving) sync.stop();
+      const stopping = Promise.all(registrators.map((registrator) => registrator.stop('leave-services')));
       await clock.advance(100);
       await stopping;
+      if (isLeaving) await Promise.all([restored.prepareLeave(registrators), clock.advance(5_000)]);
+      sync.stop();
+      await registry.stop();
     };
+    this.#agent = { state, registry, stop };
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { RestoredContainers } from '../../../../src/agent/local/restored-containers.ts';
+import { WithdrawnServices } from '../../../../src/agent/local/withdrawn-services.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -11,8 +12,10 @@ test.each([
   const [clock, files] = [new VirtualClock(), new MemoryFiles()];
   const runs = { engine: { endpoint: 'unix:///docker.sock', bootId: 'before' } };
   await files.write('compared-engines.json', JSON.stringify(runs));
+  const unused = { state: undefined as never, sync: undefined as never, deregister: undefined as never };
   const restored = new RestoredContainers({
     ...{ clock, files, logger: silentLogger, nodeName: 'here', state: undefined as never, host: undefined as never },
+    withdrawn: new WithdrawnServices({ ...unused, clock, files, logger: silentLogger }),
     sync: { syncChanges: () => new Promise<never>(() => undefined) },
     countServers: async () => servers,
     currentRun: async (endpoint) => ({ endpoint, bootId: 'after' }),
