@@ -135,6 +135,9 @@ export const keysWithoutEffect = {
   acl_disabled_ttl: ignored('string'),
   snapshot_agent: ignored('any', 'run "portolan snapshot save" from cron or a systemd timer'),
 
+  // Keys of earlier Portolan versions.
+  'registrator.leave_services': ignored('bool', 'with a data directory, drains and check results survive a restart'),
+
   // Keys of newer Consul versions.
   ui_config: ignored(
     { block: uiConfigKeys },
