@@ -9,6 +9,7 @@ import { bundle } from '../../helpers/agents/bundle.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { MockEngine } from '../../helpers/mocks/mock-engine.ts';
+import { earlierCheckout, previousVersion } from '../../helpers/releases.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 interface Instance {
@@ -162,6 +163,46 @@ describe('a sole server', () => {
       { Service: (before as Instance[])[0]!.Service, Checks: [{ CheckID: 'serfHealth', Status: 'passing' }] },
     ]);
     await engine.listen();
+  });
+});
+
+describe('a sole server that leaves at a signal', () => {
+  async function leaveWithDrain() {
+    const engine = await MockEngine.start();
+    onTestFinished(() => engine.close());
+    const performance = { raft_multiplier: 1, leave_drain_time: '10ms' };
+    const config = { registrator: { ...registrator, leave_services: true }, leave_on_terminate: true, performance };
+    const server = await TestAgent.start({ config, env: { DOCKER_HOST: engine.host } });
+    onTestFinished(() => server.close());
+    runOnChosenPort(engine, 'billing', 32_768);
+    runOnChosenPort(engine, 'mail', 32_769);
+    await untilPassing(server, 'billing', [32_768]);
+    await untilPassing(server, 'mail', [32_769]);
+    await server.put('/v1/agent/service/maintenance/host:billing:80?enable=true');
+    expect(await server.stop('SIGTERM')).toBe(0);
+    return { engine, server };
+  }
+  const isInMaintenance = (instance: Instance) =>
+    statusOf(instance, '_service_maintenance:host:billing:80') === 'critical';
+
+  test('keeps its maintenance mode, and lists no service until Docker has confirmed it', async () => {
+    const { engine, server } = await leaveWithDrain();
+    await engine.stop();
+    await server.start();
+    expect((await server.get('/v1/catalog/services')).json).toEqual({ consul: [] });
+    expect(server.log).toContain('no effect in this version: registrator.leave_services');
+    await engine.listen();
+    expect(await healthyPortsUntil(server, isInMaintenance)).toEqual([]);
+    await untilPassing(server, 'mail', [32_769]);
+  });
+
+  test('can be rolled back to the last release', { tags: 'release', timeout: 600_000 }, async () => {
+    const program = `${await earlierCheckout(previousVersion)}/dist/portolan.js`;
+    const { server } = await leaveWithDrain();
+    server.program = program;
+    await server.start();
+    expect(await healthyPortsUntil(server, isInMaintenance)).toEqual([]);
+    await untilPassing(server, 'mail', [32_769]);
   });
 });
 
