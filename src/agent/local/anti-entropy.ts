@@ -474,8 +474,12 @@ export class AntiEntropy {
     const sendCheck = (id: string): Promise<void> => items.send(`check ${id}`, () => this.#syncCheck(id));
     items.beginRound();
     await this.#sendRemovals('service', state.removedServices);
-    // The services of a node in maintenance mode would count as healthy until the catalog has that check.
-    if (state.dirtyServices.size > 0) await this.#sendEach(this.#criticalNodeChecks(), sendCheck);
+    // Services would count as healthy until the catalog has these checks. Maintenance mode is never postponed.
+    if (state.dirtyServices.size > 0) {
+      await this.#sendEach(this.#criticalNodeChecks(), (id) =>
+        id === nodeMaintenanceCheckId ? this.#syncCheck(id) : sendCheck(id),
+      );
+    }
     await this.#sendEach(state.dirtyServices, (id) => items.send(`service ${id}`, () => this.#syncService(id)));
     await this.#sendRemovals('check', state.removedChecks);
     await this.#sendEach(this.#dirtyChecksByService(), async (ids) => {

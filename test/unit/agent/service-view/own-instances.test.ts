@@ -55,6 +55,15 @@ describe.each(['client', 'server'] as const)('on a %s', (role) => {
     ]);
   });
 
+  test('a withdrawn service is no instance until it is published', async () => {
+    const host = roles[role](await ViewCluster.start(), '');
+    add(host, 'a', 'web');
+    host.state.withdrawService('a');
+    expect(idsOf(host, 'web', '', ['a'])).toEqual([]);
+    host.state.publishService('a');
+    expect(idsOf(host, 'web')).toEqual(['a']);
+  });
+
   test('a new instance needs permission to be registered and read, and an accepted one needs none', async () => {
     const cluster = await ViewCluster.start({ hasAcls: true });
     const { secret } = await cluster.createToken(
