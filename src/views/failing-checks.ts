@@ -1,4 +1,5 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
+import { isDowngraded } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
 import { reportsStart } from './check-text.ts';
 import { groupBy } from './group-by.ts';
@@ -21,7 +22,7 @@ export interface FailingInstance extends DisplayedHealth {
 /** @param checks The checks that are critical or have a warning. */
 export function failingChecks(checks: readonly HealthCheck[]): FailingChecks {
   const byInstance = groupBy(
-    checks.filter(({ ServiceID }) => ServiceID !== ''),
+    checks.filter((check) => check.ServiceID !== '' && !isDowngraded(check)),
     ({ Node, ServiceID }) => JSON.stringify([Node, ServiceID]),
   );
   const instances = [...byInstance.values()].map((own) => ({

@@ -3,7 +3,7 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
-import type { DeployedContainer } from '../base/lib/index.ts';
+import { type DeployedContainer, withOwnResult } from '../base/lib/index.ts';
 import type { ContainerExit, HealthCheck, HostReport, NodeInfo, NodeService } from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
@@ -70,10 +70,10 @@ export interface HostView {
   readonly stoppedCount: number;
 }
 
-/** Indexes checks by service ID, because a host may have thousands. */
+/** Indexes checks by service ID, because a host may have thousands. Downgraded checks get their own results. */
 export function checksByService(checks: readonly HealthCheck[]): (serviceId: string) => readonly HealthCheck[] {
   const known = new Map<string, HealthCheck[]>();
-  for (const check of checks) {
+  for (const check of checks.map(withOwnResult)) {
     const found = known.get(check.ServiceID);
     if (found === undefined) known.set(check.ServiceID, [check]);
     else found.push(check);

@@ -1,5 +1,5 @@
 /** Interprets the critical check that keeps a service out of DNS until its port listens. */
-import { portWaitNamed, portWaitOf, type PortWaitState } from '../base/lib/index.ts';
+import { isDowngraded, portWaitNamed, portWaitOf, type PortWaitState } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
 import { runsCommand } from './check-text.ts';
 
@@ -13,7 +13,7 @@ export const followsPortWait = (check: HealthCheck): boolean =>
   check.Status === 'critical' && (check.Type === 'alias' || (runsCommand(check) && check.Output === ''));
 
 /**
- * Omits the checks that are critical only because a port is unused, which is no failure. A command stays, because it
+ * Omits the checks that do not pass only because a port is unused, which is no failure. A command stays, because it
  * runs after the container's start period at the latest.
  * @param checks The checks of any instances of one node.
  */
@@ -21,7 +21,9 @@ export function withoutUnusedPorts(checks: readonly HealthCheck[]): readonly Hea
   const unusedIds = new Set(checks.flatMap((check) => (portWaitOf(check) === 'unused' ? check.ServiceID : [])));
   if (unusedIds.size === 0) return checks;
   return checks.filter(
-    (check) => !unusedIds.has(check.ServiceID) || (portWaitOf(check) === undefined && check.Type !== 'alias'),
+    (check) =>
+      !unusedIds.has(check.ServiceID) ||
+      (portWaitOf(check) === undefined && check.Type !== 'alias' && !isDowngraded(check)),
   );
 }
 

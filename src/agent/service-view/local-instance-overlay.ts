@@ -3,6 +3,7 @@
  * The local state is the source of truth for this node. A container that stops or fails its check therefore disappears
  * from lookups, even without a sync.
  */
+import { withOwnResult } from '../../base/lib/index.ts';
 import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../base/model/index.ts';
 import type { Authorizer } from '../../cluster/server/index.ts';
 import { sameService } from '../local/catalog-comparison.ts';
@@ -187,7 +188,7 @@ export class LocalInstanceOverlay implements OwnInstances {
     const serfChecks = row.Checks.filter(({ CheckID, Status }) => CheckID === serfCheckId && Status === 'passing');
     const Checks = [...serfChecks, ...this.#checksOf(local)];
     const isStored = ({ CheckID, Status }: HealthCheck): boolean =>
-      row.Checks.some((stored) => stored.CheckID === CheckID && stored.Status === Status);
+      row.Checks.some((stored) => stored.CheckID === CheckID && withOwnResult(stored).Status === Status);
     const agrees = sameService(Service, row.Service) && Checks.length === row.Checks.length && Checks.every(isStored);
     return agrees ? row : { Node: row.Node, Service, Checks };
   }

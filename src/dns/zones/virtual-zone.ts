@@ -1,4 +1,5 @@
 /** The interface between DNS and virtual addresses, which make `NAME.virtual.consul` one stable address. */
+import { withOwnResult } from '../../base/lib/index.ts';
 import { type CheckServiceNode, restoredCheckPrefix, serfHealthCheckId } from '../../base/model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { recordType } from '../wire/message.ts';
@@ -35,6 +36,11 @@ export interface InstanceEndpoint {
   readonly health: 'healthy' | 'agent-failed' | 'unhealthy';
 }
 
+const withOwnResults = (instance: CheckServiceNode): CheckServiceNode => ({
+  ...instance,
+  Checks: instance.Checks.map(withOwnResult),
+});
+
 /** Returns the values of each instance's A and SRV records, and whether a `.service` lookup would return it. */
 export function endpointsOf(
   instances: readonly CheckServiceNode[],
@@ -45,7 +51,7 @@ export function endpointsOf(
   const isHealthy = (instance: CheckServiceNode): boolean => healthy([instance], options.onlyPassing).length > 0;
   const healthOf = (instance: CheckServiceNode): InstanceEndpoint['health'] => {
     if (isHealthy(instance)) return 'healthy';
-    const Checks = instance.Checks.filter(
+    const Checks = withOwnResults(instance).Checks.filter(
       ({ CheckID }) => CheckID !== serfHealthCheckId && !CheckID.startsWith(restoredCheckPrefix),
     );
     return isHealthy({ ...instance, Checks }) ? 'agent-failed' : 'unhealthy';
@@ -54,7 +60,7 @@ export function endpointsOf(
     instance,
     address: serviceAddress(instance.Service, wan, recordType.A) || nodeAddress(instance.Node, wan, recordType.A),
     port: servicePort(instance.Service, wan),
-    weight: weightOf(instance),
+    weight: weightOf(withOwnResults(instance)),
     health: healthOf(instance),
   }));
 }

@@ -1,6 +1,6 @@
 /** Says why the catalog does not list a service or a container as passing. Each function returns undefined if it does. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { readServiceMeta } from '../../../base/lib/index.ts';
+import { readServiceMeta, withOwnResult } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
 import {
@@ -77,7 +77,7 @@ function blockingCheckOf({ Service, Checks }: HealthEntry, acceptsWarning = fals
   const ordered = portWaitIn(Checks) === undefined ? Checks : sortChecks(Checks);
   return (
     Checks.find(({ CheckID }) => isStateCheckId(CheckID, Service.ID)) ??
-    ordered.find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'))
+    ordered.map(withOwnResult).find(({ Status }) => Status !== 'passing' && !(acceptsWarning && Status === 'warning'))
   );
 }
 

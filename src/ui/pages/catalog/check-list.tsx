@@ -9,11 +9,13 @@ import {
   maintenanceOf,
   unusedLabel,
   withoutUnusedPorts,
+  withOwnResult,
 } from '../../../views/index.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { HealthLabel } from './health-cell.tsx';
 
-export function CheckList({ checks }: { readonly checks: readonly HealthCheck[] }): JSX.Element {
+export function CheckList(props: { readonly checks: readonly HealthCheck[] }): JSX.Element {
+  const checks = props.checks.map(withOwnResult);
   const counted = new Set(withoutUnusedPorts(checks));
   return (
     <ul class="checks">
