@@ -7,7 +7,14 @@
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../base/codec/index.ts';
 import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../base/interfaces/index.ts';
-import { backoffMs, forEachSliced, pacer, readinessMessages, readServiceMeta } from '../../base/lib/index.ts';
+import {
+  backoffMs,
+  forEachSliced,
+  pacer,
+  readinessMessages,
+  readServiceMeta,
+  runSliced,
+} from '../../base/lib/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -31,8 +38,9 @@ import { originalErrorText } from '../../cluster/rpc/index.ts';
 import { FailedSyncItems } from '../failed-sync-items.ts';
 import { BlockedRegistrations } from './blocked-registrations.ts';
 import { sameCheck, sameService, sameValue } from './catalog-comparison.ts';
+import { DowngradedServices } from './downgraded-services.ts';
 import { EarlyRetries } from './early-retries.ts';
-import type { LocalCheck, LocalState, Origin, Removal } from './local-state.ts';
+import type { LocalCheck, LocalService, LocalState, Origin, Removal } from './local-state.ts';
 
 /** The interval between full syncs, in ms. A random jitter of up to the same length is added. */
 const fullSyncIntervalMs = 60_000;
@@ -147,6 +155,7 @@ export class AntiEntropy {
   readonly #failedItems = new FailedSyncItems();
   readonly #blocked: BlockedRegistrations;
   readonly #earlyRetries: EarlyRetries;
+  readonly #downgraded: DowngradedServices;
   #started = false;
   readonly #stopped = new AbortController();
   #paused = 0;
@@ -183,6 +192,7 @@ export class AntiEntropy {
     this.#logger = dependencies.logger;
     this.#earlyRetries = new EarlyRetries(dependencies.clock, dependencies.random);
     this.#blocked = new BlockedRegistrations(dependencies.problems, (item) => this.#earlyRetries.forget(item));
+    this.#downgraded = new DowngradedServices(dependencies.state);
     this.#acl = dependencies.acl;
     this.#memberCount = dependencies.memberCount;
     this.#isJoining = dependencies.isJoining ?? (() => false);
@@ -394,6 +404,7 @@ export class AntiEntropy {
     this.#observer?.onCatalogRead({ node: remoteNode, services: remoteServices, checks: checks.HealthChecks });
     // The comparison uses the current local state, so changes made during the RPCs above are also marked for sending.
     await this.#compareServices(isRenamed ? [] : remoteServices);
+    await runSliced(this.#clock, this.#downgraded.updateAll());
     await this.#compareChecks(isRenamed ? [] : checks.HealthChecks);
   }
 
@@ -448,7 +459,7 @@ export class AntiEntropy {
       // A change that affects only a check's output is sent after a delay (`check_update_interval`). During that delay
       // the catalog is expected to have the old output, so the output is not compared.
       const ignoreOutput = local.deferred !== undefined;
-      if (sameCheck(local.check, check, ignoreOutput)) {
+      if (sameCheck(this.#downgraded.listed(local.check), check, ignoreOutput)) {
         if (local.deferred === undefined) state.markCheckInSync(check.CheckID, local.check);
         this.#logger.trace('Check in sync', { check: check.CheckID });
       } else state.markCheckDirty(check.CheckID);
@@ -481,6 +492,8 @@ export class AntiEntropy {
       );
     }
     await this.#sendEach(state.dirtyServices, (id) => items.send(`service ${id}`, () => this.#syncService(id)));
+    await runSliced(this.#clock, this.#downgraded.updateAll());
+    await this.#sendEach(this.#downgraded.takeChanged(), (id) => this.#syncChecksTogether(id));
     await this.#sendRemovals('check', state.removedChecks);
     await this.#sendEach(this.#dirtyChecksByService(), async (ids) => {
       for (const id of ids) await sendCheck(id);
@@ -556,12 +569,8 @@ export class AntiEntropy {
     if (!local || local.inSync) return;
     const { service } = local;
     if (state.isWithdrawn(id)) return state.markServiceInSync(id, service);
-    // The checks are sent with the service, so that it never appears in the catalog without them. A check with another
-    // token is sent separately, unless it is a critical one from the API, such as an operator's drain.
-    const checks = [...state.checkIdsOf(id)]
-      .map((checkId) => state.checks.get(checkId)!)
-      .filter((entry) => !entry.inSync && (this.tokenOf(entry) === this.tokenOf(local) || isCriticalFromApi(entry)))
-      .map((entry) => entry.check);
+    // The checks are sent with the service, so that it never appears in the catalog without them.
+    const checks = this.#unsyncedChecksOf(local);
     const token = this.tokenOf(local);
     const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
     state.markServiceInSync(id, service);
@@ -580,6 +589,40 @@ export class AntiEntropy {
       this.#logSynced(`check ${CheckID}`, readinessMessages.checkSynced, { check: CheckID }, local.origin);
   }
 
+  /**
+   * Updates the downgrade of a service, and returns its unsynced checks. A check with another token is sent separately,
+   * unless it is a critical one from the API, such as an operator's drain.
+   */
+  #unsyncedChecksOf(local: LocalService): HealthCheck[] {
+    const state = this.#state;
+    this.#downgraded.update(local.service.ID);
+    return [...state.checkIdsOf(local.service.ID)]
+      .map((checkId) => state.checks.get(checkId)!)
+      .filter((entry) => !entry.inSync && (this.tokenOf(entry) === this.tokenOf(local) || isCriticalFromApi(entry)))
+      .map((entry) => entry.check);
+  }
+
+  /**
+   * Sends a service's checks in one write when their downgrade begins or ends, so that the catalog has no downgraded
+   * check without its cause. After a failure they are sent one by one.
+   */
+  async #syncChecksTogether(serviceId: string): Promise<void> {
+    const local = this.#state.services.get(serviceId);
+    if (local?.inSync !== true || this.#state.isWithdrawn(serviceId)) return;
+    const checks = this.#unsyncedChecksOf(local);
+    if (checks.length === 0) return;
+    if ((await this.#attempt(() => this.#register({ Checks: checks }, this.tokenOf(local)))) !== undefined) return;
+    for (const check of checks) {
+      this.#state.markCheckInSync(check.CheckID, check);
+      this.#logSynced(`check ${check.CheckID}`, readinessMessages.checkSynced, { check: check.CheckID }, local.origin);
+    }
+  }
+
+  /** Returns whether the next round sends the service, or all of its checks together. */
+  #awaitsNextRound(serviceId: string): boolean {
+    return this.#state.services.get(serviceId)?.inSync === false || this.#downgraded.isOutdated(serviceId);
+  }
+
   async #syncCheck(id: string, mayRestoreService = true): Promise<void> {
     const state = this.#state;
     const local = state.checks.get(id);
@@ -588,7 +631,7 @@ export class AntiEntropy {
     if (state.isWithdrawn(check.ServiceID)) return state.markCheckInSync(id, check);
     // A check is skipped while its service is unsynced, which happens if the service was registered during this sync.
     // The next sync sends the service and the check together.
-    if (state.services.get(check.ServiceID)?.inSync === false) return;
+    if (this.#awaitsNextRound(check.ServiceID)) return;
     const token = this.tokenOf(local);
     // The check is sent without its service. Sending the service would overwrite tags that another client has changed
     // in the catalog, which `EnableTagOverride` allows.
@@ -644,7 +687,7 @@ export class AntiEntropy {
     const send = async (id: string, removal: Removal): Promise<void> => {
       if (removal.isRejected || removals.get(id) !== removal) return;
       // Without the check, the catalog's outdated version of the service could count as healthy. The next round sends both.
-      if (this.#state.services.get(removal.serviceId ?? '')?.inSync === false) return;
+      if (this.#awaitsNextRound(removal.serviceId ?? '')) return;
       removal.isRejected = !(await this.#deregister(kind, id, removal));
       // The queue entry is deleted only if it has not been replaced. The item may have been registered and removed
       // again during the RPC.
@@ -703,7 +746,7 @@ export class AntiEntropy {
   }
 
   async #register(
-    content: { readonly Service?: Unindexed<NodeService>; readonly Checks?: readonly Unindexed<HealthCheck>[] },
+    content: { readonly Service?: Unindexed<NodeService>; readonly Checks?: readonly HealthCheck[] },
     token: string,
   ): Promise<void> {
     const node = this.#node();
@@ -720,7 +763,9 @@ export class AntiEntropy {
         Token: token,
         ...content,
         // The servers copy the service's tags into its checks, so sending them would only enlarge the request.
-        ...(content.Checks && { Checks: content.Checks.map((check) => ({ ...check, ServiceTags: null })) }),
+        ...(content.Checks && {
+          Checks: content.Checks.map((check) => ({ ...this.#downgraded.listed(check), ServiceTags: null })),
+        }),
       },
       this.#stopped.signal,
     );
