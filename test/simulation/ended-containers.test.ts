@@ -1,6 +1,7 @@
 // Tests that the services of containers that have ended are not healthy in the catalog, across restarts of the agent.
 import { afterEach, describe, expect, test } from 'vitest';
 import { caveatOf } from '../../src/base/lib/index.ts';
+import { routedByFabio } from '../helpers/fabio-rule.ts';
 import { RestartingHost } from './support/restarting-host.ts';
 
 const settleMs = 3_000;
@@ -58,6 +59,18 @@ describe('a new boot ID while Docker is down', () => {
     host.engine.up();
     await host.clock.advance(30_000);
     expect(await host.healthyNames()).toEqual(['checked', 'plain']);
+  });
+
+  test('gives Fabio no route to a service with a restored passing check until then', async () => {
+    const routed = (): string[] => routedByFabio(host.store.nodeChecks('host').result);
+    await startHost(true);
+    const before = routed();
+    await boot('second');
+    await host.clock.advance(settleMs);
+    expect([before.length, routed()]).toEqual([1, []]);
+    host.engine.up();
+    await host.clock.advance(30_000);
+    expect(routed()).toEqual(before);
   });
 
   test.each([

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { downgrade } from '../../../../src/base/lib/index.ts';
+import { restoredCheckPrefix } from '../../../../src/base/model/index.ts';
 import { defaultDnsOptions, endpointsOf } from '../../../../src/dns/index.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
 
@@ -19,6 +21,17 @@ test.each([
   const options = { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', onlyPassing };
   const healthy = endpointsOf(Nodes, 'dc1', options).filter(({ health }) => health === 'healthy');
   expect(healthy.map(({ instance }) => instance.Node.Node)).toEqual(expected);
+});
+
+test('a downgraded check of a restored instance changes neither its health nor its weight', async () => {
+  const catalog = new FakeCatalog();
+  const Service = { Service: 'db', Weights: { Passing: 5, Warning: 1 } };
+  const passing = { CheckID: 'c', Status: 'passing', Output: '' } as const;
+  for (const Check of [downgrade(passing), { CheckID: `${restoredCheckPrefix}db`, Status: 'critical' } as const])
+    catalog.register({ Node: 'a', Address: '10.0.0.1', Service, Check });
+  const { Nodes } = await catalog.call('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: 'db' });
+  const options = { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', onlyPassing: true };
+  expect(endpointsOf(Nodes, 'dc1', options)).toMatchObject([{ health: 'agent-failed', weight: 5 }]);
 });
 
 test.each([
