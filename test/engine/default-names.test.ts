@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { CheckServiceNode, HealthCheck, NodeService } from '../../src/base/model/index.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
-import { buildSkipReason } from '../helpers/engine/images/base-images.ts';
+import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
+import { commandBlocks } from '../helpers/manual-blocks.mjs';
 import { ComposeCluster, hostKinds } from './calls-by-name/compose-cluster.ts';
 import { currentRelease, earlierRelease, type Release } from './calls-by-name/releases.ts';
 import type { Machine } from './production/machine.ts';
@@ -79,17 +80,10 @@ describe.skipIf(skipReason !== undefined)('the default names after an upgrade fr
 
   test('compare lists each name that would change, and none with its advice', async () => {
     const token = readFileSync(join(cluster.directory, 'secrets/admin.token'), 'utf8').trim();
-    const options = ['--network=host', '--user=0', '--volume=/run/docker.sock:/var/run/docker.sock'];
-    const command = [
-      '--rm',
-      '--label=SERVICE_IGNORE=1',
-      ...options,
-      `--env=CONSUL_HTTP_TOKEN=${token}`,
-      current.image,
-      'compare',
-    ];
+    const page = readFileSync(join(repository, 'docs/operations/upgrade.md'), 'utf8');
+    const command = commandBlocks(page.split('### Preview the service names\n')[1]!)[0]!.code.trim();
     const compare = (...flags: string[]): Promise<string> =>
-      hosts[0]!.sh('docker run "$@" || echo "exit code $?"', ...command, ...flags);
+      hosts[0]!.sh(`export CONSUL_HTTP_TOKEN=${token}; ${command} "$@" || echo "exit code $?"`, ...flags);
     const output = await compare();
     for (const project of projects) expect(output).toContain(`name: now busybox, with Portolan ${project}-db`);
     expect(output).toContain('set:     -name-from=image');
