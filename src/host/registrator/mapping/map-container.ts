@@ -87,12 +87,13 @@ function* runSteps(facts: ContainerFacts, settings: Settings): Generator<void, M
   const withoutNetwork = networkSkipReason(inputs);
   if (withoutNetwork !== undefined) return { ...skippedContainer(withoutNetwork), ...ignoredField };
 
-  const found = yield* findCandidates(yield* readNetwork(inputs));
+  const network = yield* readNetwork(inputs);
+  const found = yield* findCandidates(network);
   yield* lintLabels(inputs, found.candidates);
   const filter = yield* filterPorts(inputs, found.candidates);
   const plan = planServices(inputs, found, filter);
   yield;
-  distributeLabelTags(inputs, found.candidates, plan);
+  distributeLabelTags(network, found.candidates, plan);
   yield;
   const built = yield* buildServices(inputs, plan);
 

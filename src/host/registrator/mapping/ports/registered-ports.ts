@@ -1,9 +1,12 @@
 /** Determines, before a container's services are built, at which endpoints its ports will be registered. */
+import type { ContainerPort } from '../../container/container-port.ts';
 import { internalOf, locate } from '../addresses/address-selection.ts';
 import type { ContainerInputs } from '../container-inputs.ts';
 import type { ContainerPorts, RegisteredEndpoint } from '../traefik/traefik-tags.ts';
 import type { HostBinding } from '../host-bindings.ts';
 import { type Candidate, hostPortsOf } from '../service-candidate.ts';
+import type { PortContext } from './container-network.ts';
+import { reachabilityOf } from './reachability.ts';
 import type { ServicePlan } from './service-plan.ts';
 
 /** Returns the bindings of a port that each get a service. A port that is not published has the binding undefined. */
@@ -18,7 +21,7 @@ export function bindingsOf(inputs: ContainerInputs, candidate: Candidate): reado
 
 /** Gives each of Traefik's labels to the service of its port. An ignored container without services gets no warnings. */
 export function distributeLabelTags(
-  inputs: ContainerInputs,
+  inputs: PortContext,
   candidates: readonly Candidate[],
   plan: ServicePlan,
 ): void {
@@ -26,7 +29,7 @@ export function distributeLabelTags(
   inputs.labelTags.distribute(() => registeredPorts(inputs, candidates, plan));
 }
 
-function registeredPorts(inputs: ContainerInputs, candidates: readonly Candidate[], plan: ServicePlan): ContainerPorts {
+function registeredPorts(inputs: PortContext, candidates: readonly Candidate[], plan: ServicePlan): ContainerPorts {
   const planned = new Set(plan.ports);
   const endpoints = new Map<Candidate | undefined, RegisteredEndpoint | undefined>();
   const endpointOf = (candidate: Candidate | undefined): RegisteredEndpoint | undefined => {
@@ -39,12 +42,24 @@ function registeredPorts(inputs: ContainerInputs, candidates: readonly Candidate
   for (const each of candidates)
     for (const port of hostPortsOf(each.reach)) byHost.set(`${port}/${each.protocol}`, each);
   return {
-    inspect: inputs.facts.inspect,
+    fixedBindingsOf: (port) => fixedBindingsOf(inputs, port),
     byContainerPort: (text) => byText.get(text),
     byHostPort: (text) => byHost.get(text),
     endpointOf,
     anyEndpoint: () => endpointOf(plan.ports.find(endpointOf)),
   };
+}
+
+/** The port need not be a candidate: in a shared network namespace, only the owner may have declared it. */
+function fixedBindingsOf(context: PortContext, port: ContainerPort): readonly HostBinding[] {
+  const reach = reachabilityOf(context, port);
+  if (reach.kind !== 'published') return [];
+  // All replicas of a Swarm service share its port in the routing mesh.
+  if (context.facts.mesh?.some(({ text }) => text === port.text) === true) return reach.bindings;
+  const requested = context.namespaceOwner.HostConfig?.PortBindings?.[port.text] ?? [];
+  return reach.bindings.filter(({ ipv4, ipv6 }) =>
+    requested.some(({ HostPort }) => HostPort === String((ipv4 ?? ipv6)!.port)),
+  );
 }
 
 function firstEndpointOf(inputs: ContainerInputs, candidate: Candidate | undefined): RegisteredEndpoint | undefined {

@@ -5,10 +5,10 @@
  * unreachable, both are omitted with a warning. The provider must never get an incomplete set of tags, because it would
  * complete them with a default router or with the port of the service that carries them.
  */
-import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
 import { isUnspecified } from '../../../../base/lib/index.ts';
 import type { ContainerNotes } from '../../container/container-notes.ts';
-import type { ContainerPort } from '../../container/container-port.ts';
+import { type ContainerPort, parsePortList } from '../../container/container-port.ts';
+import type { HostBinding } from '../host-bindings.ts';
 import type { Candidate, ServicePort } from '../service-candidate.ts';
 import {
   type Label,
@@ -30,7 +30,8 @@ export interface RegisteredEndpoint extends ServicePort {
 }
 
 export interface ContainerPorts {
-  readonly inspect: ContainerInspect;
+  /** Returns the bindings of a port whose host port Docker has not chosen for this one container. */
+  readonly fixedBindingsOf: (port: ContainerPort) => readonly HostBinding[];
   /** Finds a known port such as `80/tcp`, which need not be registered. */
   readonly byContainerPort: (text: string) => Candidate | undefined;
   /** Finds the port that is published on a host port such as `8080/tcp`. */
@@ -145,10 +146,16 @@ function portAt(endpoint: RegisteredEndpoint, port: ContainerPort, ports: Contai
   if (endpoint.candidate.text === port.text) return endpoint.port;
   if (!endpoint.usesHostPorts) return port.port;
   const reach = ports.byContainerPort(port.text)?.reach;
+  return hostPortAt(endpoint, reach?.kind === 'published' ? reach.bindings : []);
+}
+
+/** Returns the host port of the first binding that listens at the endpoint's address. */
+function hostPortAt(endpoint: RegisteredEndpoint, bindings: readonly HostBinding[]): number | undefined {
   const family = endpoint.address.includes(':') ? 'ipv6' : 'ipv4';
   const addresses = [endpoint.address, endpoint.binding?.[family]?.address];
-  const bindings = reach?.kind === 'published' ? reach.bindings.flatMap((binding) => binding[family] ?? []) : [];
-  return bindings.find(({ address }) => isUnspecified(address) || addresses.includes(address))?.port;
+  return bindings
+    .flatMap((binding) => binding[family] ?? [])
+    .find(({ address }) => isUnspecified(address) || addresses.includes(address))?.port;
 }
 
 /** Returns the labels of a Traefik service with the ports that are valid at the endpoint's address. */
@@ -177,12 +184,11 @@ function serviceLabels(
     const kept = labels.filter((label) => !isOmitted(optionOf(label)));
     return kept.length > 0 ? kept : [portLabelOf(service.section, service.name, port)];
   };
-  const health = ports.byContainerPort(`${healthLabel[1]}/tcp`);
+  const [health] = /^\d+$/.test(healthLabel[1]) ? parsePortList([`${healthLabel[1]}/tcp`], 1) : [];
   // Traefik drops a service whose replicas have different settings, so a health check may name only a fixed host port.
-  if (health === target) return without((option) => option === optionOf(healthLabel));
-  const hostPort = health && portAt(endpoint, health, ports);
-  const requested = ports.inspect.HostConfig?.PortBindings?.[health?.text ?? ''] ?? [];
-  if (requested.some(({ HostPort }) => HostPort === String(hostPort))) {
+  if (health?.text === target.text) return without((option) => option === optionOf(healthLabel));
+  const hostPort = health && hostPortAt(endpoint, ports.fixedBindingsOf(health));
+  if (hostPort !== undefined) {
     return labels.map((label): Label => (label === healthLabel ? [label[0], String(hostPort)] : label));
   }
   notes.add(

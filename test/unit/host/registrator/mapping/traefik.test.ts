@@ -1,5 +1,6 @@
 // Tests the translation of labels that were written for Traefik's Docker provider.
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { parsePortList } from '../../../../../src/host/registrator/index.ts';
 import { type ContainerSpec, endpointsOf, hostAddress, map } from '../../../../helpers/components/registrator.ts';
 
 const options = { tagsFromLabels: ['traefik.'], defaultCheck: 'tcp' } as const;
@@ -180,4 +181,30 @@ test.each(['docker', 'swarm'])('the label traefik.%s.network selects the network
 test('an ignored container gets no warnings and no service for its Traefik labels', () => {
   const mapping = mapWith({ labels: { SERVICE_IGNORE: 'yes' } }, [middleware, `${port('s')}=80`]);
   expect(mapping).toMatchObject({ services: [], warnings: [] });
+});
+
+describe("the port of Traefik's health check", () => {
+  const labels = { [`traefik.${port('s')}`]: '80', [`traefik.${healthPort}`]: '81' };
+  const owner = { name: 'vpn', publish: { 80: ['8080'], 81: ['8081'] } };
+  const joined = { mode: 'container:vpn', labels };
+  const healthTagsOf = ({ services }: ReturnType<typeof map>): readonly string[] =>
+    services.flatMap(({ definition }) => definition.tags!.filter((tag) => tag.includes('healthcheck')));
+  const mesh = [80, 81].map((each) => ({ ...parsePortList([`${each}/tcp`], 1)[0]!, publishedPort: each + 8000 }));
+
+  test.each<[string, ContainerSpec, Parameters<typeof map>[2]]>([
+    ['in a shared network namespace', { ...joined, expose: ['80', '81'] }, { owner }],
+    ['in a shared network namespace, if the image does not expose it', joined, { owner }],
+    ["in Swarm's routing mesh", { labels }, { mesh }],
+  ])('is translated %s', (_, spec, more) => {
+    const mapping = map(spec, options, more);
+    expect(healthTagsOf(mapping)).toEqual([`traefik.${healthPort}=8081`]);
+    expect(mapping.warnings).toEqual([]);
+  });
+
+  test('is omitted if the owner of the namespace publishes it on a random port', () => {
+    const requested = { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '' }] };
+    const mapping = map(joined, options, { owner: { ...owner, requested } });
+    expect(healthTagsOf(mapping)).toEqual([]);
+    expect(mapping.warnings).toEqual([expect.stringContaining('has no fixed host port')]);
+  });
 });
