@@ -9,7 +9,7 @@
 #   docker compose exec stock wget -Y off -q -O - http://shop.service.consul:8080/
 #
 # The web UI is at http://localhost:8500/ui/. Start your own containers with `--network consul-servers_cluster`,
-# so that the agent can check them.
+# because the agent ignores those on other networks.
 #
 # CONSUL_IMAGE selects the servers' image (default: consul:1.8.7).
 #
@@ -17,8 +17,8 @@
 #
 # A copy of this folder outside the repository starts without `--build`, once the image `portolan` exists.
 #
-# A second copy needs its own project name, /24 subnet and API port. It registers only its own containers. Set these
-# variables in its shell, or in the .env of its own checkout:
+# A second copy needs its own project name, /24 subnet and API port. Set these variables in its shell, or in the
+# .env of its own checkout:
 #
 #   export COMPOSE_PROJECT_NAME=consul-servers-2 EXAMPLE_SUBNET=172.30.97 EXAMPLE_PORT=8510
 x-server: &server
@@ -77,14 +77,14 @@ services:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `internal` registers the containers' own addresses and ports, because all clients are on the same network.
-      # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
+      # `scope` hides the host's other containers, which are neither on the agent's networks nor in this project.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
-          internal       = true
-          networks       = ["${COMPOSE_PROJECT_NAME}_cluster"]
-          label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
+          internal = true
+          networks = ["${COMPOSE_PROJECT_NAME}_cluster"]
+          scope    = "own-networks"
         }
         recursors = ["127.0.0.11"]
     command:
@@ -121,7 +121,6 @@ services:
     init: true
     expose: ["8080"]
     labels:
-      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
       SERVICE_CHECK_DOCKER: wget -Y off -q -O /dev/null http://127.0.0.1:8080/
@@ -143,7 +142,6 @@ services:
       retries: 2
       start_period: 1m
     labels:
-      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: stock
     depends_on: *registered
     dns: ${EXAMPLE_SUBNET:-172.30.87}.2

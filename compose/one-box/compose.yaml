@@ -6,14 +6,14 @@
 #   docker compose exec stock wget -Y off -q -O - http://shop.service.consul:8080/
 #
 # The web UI is at http://localhost:8500/ui/. Start your own containers with `--network one-box_box`,
-# so that the agent can check them.
+# because the agent ignores those on other networks.
 #
 # The agent does not run as root, but its access to the Docker socket is equivalent to root access on the host.
 #
 # A copy of this folder outside the repository starts without `--build`, once the image `portolan` exists.
 #
-# A second copy needs its own project name, /24 subnet and API port. It registers only its own containers. Set these
-# variables in its shell, or in the .env of its own checkout:
+# A second copy needs its own project name, /24 subnet and API port. Set these variables in its shell, or in the
+# .env of its own checkout:
 #
 #   export COMPOSE_PROJECT_NAME=one-box-2 EXAMPLE_SUBNET=172.30.95 EXAMPLE_PORT=8510
 services:
@@ -21,8 +21,6 @@ services:
     build: ../..
     image: portolan
     hostname: one-box # This is the node name and the first part of every service ID.
-    labels:
-      further-copy: ${EXAMPLE_SUBNET:+true}
     read_only: true
     logging:
       driver: json-file
@@ -38,14 +36,14 @@ services:
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `internal` registers the containers' own addresses and ports. All clients are on the same network, so the
       # services publish no ports and cannot conflict with other programs on the host.
-      # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
+      # `scope` hides the host's other containers, which are neither on the agent's networks nor in this project.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
-          internal       = true
-          networks       = ["${COMPOSE_PROJECT_NAME}_box"]
-          label_selector = "${EXAMPLE_SUBNET:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_SUBNET:-true}"
+          internal = true
+          networks = ["${COMPOSE_PROJECT_NAME}_box"]
+          scope    = "own-networks"
         }
         recursors = ["127.0.0.11"]
     command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
@@ -67,7 +65,6 @@ services:
   shop: # The agent checks this service by running a command inside its container.
     build: shop
     labels:
-      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
       SERVICE_CHECK_DOCKER: wget -Y off -q -O /dev/null http://127.0.0.1:8080/
@@ -80,7 +77,6 @@ services:
   stock: # The image has a HEALTHCHECK, which the agent mirrors as a check.
     build: stock
     labels:
-      further-copy: ${EXAMPLE_SUBNET:+true}
       SERVICE_NAME: stock
     depends_on: *registered
     dns: ${EXAMPLE_SUBNET:-172.30.85}.2

@@ -4,13 +4,15 @@
 #   docker compose up -d --build --wait
 #   curl -H 'Host: shop.test' localhost:8080
 #
-# Traefik reads the catalog and needs no Docker socket. To serve containers on other hosts too, run an agent with the
-# same `registrator` block on each host and join the agents into a cluster (docs/guides/cluster.md).
+# Start your own containers with `--network traefik_default` and a published port, so that the agent registers them.
+#
+# Traefik reads the catalog and needs no Docker socket. To serve all containers of several hosts, run an agent with this
+# `registrator` block, but without `scope`, on each host, and join the agents into a cluster (docs/guides/cluster.md).
 #
 # A copy of this folder outside the repository starts without `--build`, once the image `portolan` exists.
 #
-# A second copy needs its own project name and ports. It registers only its own containers. Set these variables in its
-# shell, or in the .env of its own checkout:
+# A second copy needs its own project name and ports. Set these variables in its shell, or in the .env of its own
+# checkout:
 #
 #   export COMPOSE_PROJECT_NAME=traefik-2 EXAMPLE_PORT=8510 EXAMPLE_WEB_PORT=8090 EXAMPLE_INTRANET_PORT=8091
 services:
@@ -32,11 +34,11 @@ services:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
-      # `label_selector` hides further copies of this file from the first, and limits them to their own containers.
+      # `scope` hides the host's other containers, which are neither on the agent's networks nor in this project.
       PORTOLAN_LOCAL_CONFIG: |
         registrator {
           tags_from_labels = ["traefik."]
-          label_selector   = "${EXAMPLE_WEB_PORT:+com.docker.compose.project=$COMPOSE_PROJECT_NAME,}further-copy!=${EXAMPLE_WEB_PORT:-true}"
+          scope            = "own-networks"
         }
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
     healthcheck: { interval: 2s }
@@ -74,7 +76,6 @@ services:
     deploy: { replicas: 2 }
     ports: ["80"] # Docker chooses a free host port for each replica.
     labels:
-      further-copy: ${EXAMPLE_WEB_PORT:+true}
       SERVICE_CHECK_HTTP: / # Traefik gets only the instances that pass their checks.
       traefik.enable: "true"
       traefik.http.routers.shop.rule: Host(`shop.test`)

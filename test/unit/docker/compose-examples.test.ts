@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { matchesTerm, parseSelectorTerm, splitSelector } from '../../../src/host/registrator/options/selector.ts';
 
 const examples = join(import.meta.dirname, '../../../compose');
 
@@ -59,7 +58,7 @@ test.each(localExamples)("compose/%s needs no file outside its folder, except to
   expect(services.filter(({ build, image }) => build?.startsWith('..') === true && image !== 'portolan')).toEqual([]);
 });
 
-test.each(localExamples)('a second copy of compose/%s shares no address, port or service with the first', (name) => {
+test.each(localExamples)('a second copy of compose/%s shares no address or port with the first', (name) => {
   const text = readFileSync(join(examples, name, 'compose.yaml'), 'utf8');
   const settings = /^# {3}export (COMPOSE_PROJECT_NAME=.*)/m.exec(text)![1]!.split(' ');
   const copyWith = (env: Record<string, string>) => {
@@ -68,23 +67,17 @@ test.each(localExamples)('a second copy of compose/%s shares no address, port or
       env: { ...env, PATH: process.env['PATH'] },
       encoding: 'utf8',
     });
-    const { services } = parse(expanded) as { services: Record<string, { labels?: Record<string, unknown> }> };
-    const terms = splitSelector(/label_selector += "(.*)"/.exec(expanded)![1]!).map((term) => parseSelectorTerm(term)!);
-    return {
-      resources: expanded.match(/172\.30\.\d+|\b\d{4}(?=:\d+")/g)!,
-      selects: (labels: Record<string, string>) => terms.every((term) => matchesTerm(term, labels)),
-      containers: Object.values(services)
-        .filter(({ labels }) => labels !== undefined && !('SERVICE_IGNORE' in labels))
-        .map(({ labels }) => ({
-          'com.docker.compose.project': env['COMPOSE_PROJECT_NAME']!,
-          'further-copy': String(labels!['further-copy'] === true || ''),
-        })),
-    };
+    return expanded.match(/172\.30\.\d+|\b\d{4}(?=:\d+")/g)!;
   };
-  const first = copyWith({ COMPOSE_PROJECT_NAME: name });
+  const first: readonly string[] = copyWith({ COMPOSE_PROJECT_NAME: name });
   const second = copyWith(Object.fromEntries(settings.map((each) => each.split('='))));
-  expect(first.resources).toContain('8500');
-  expect(second.resources.filter((each) => first.resources.includes(each))).toEqual([]);
-  expect([...first.containers, ...second.containers, {}].filter(first.selects)).toEqual([...first.containers, {}]);
-  expect([...first.containers, ...second.containers].filter(second.selects)).toEqual(second.containers);
+  expect(first).toContain('8500');
+  expect(second.filter((each) => first.includes(each))).toEqual([]);
+});
+
+test.each(localExamples)('the agent of compose/%s is limited to its own networks', (name) => {
+  const agent = Object.values(readServices(name, 'compose.yaml')).find(
+    ({ environment }) => environment?.['DOCKER_HOST'],
+  );
+  expect(agent!.environment!['PORTOLAN_LOCAL_CONFIG']).toMatch(/^ +scope += "own-networks"$/m);
 });

@@ -42,7 +42,7 @@ function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean 
 }
 
 /** Whether the agent runs in this container or uses its network. */
-export function ownsAgentNetwork(inspect: ContainerInspect, settings: Settings): boolean {
+export function ownsAgentNetwork(inspect: ContainerInspect, settings: Pick<Settings, 'ownContainerIds'>): boolean {
   return settings.ownContainerIds.some((ownId) => ownId.length >= shortIdLength && inspect.Id.startsWith(ownId));
 }
 

@@ -20,11 +20,7 @@ export function bindingsOf(inputs: ContainerInputs, candidate: Candidate): reado
 }
 
 /** Gives each of Traefik's labels to the service of its port. An ignored container without services gets no warnings. */
-export function distributeLabelTags(
-  inputs: PortContext,
-  candidates: readonly Candidate[],
-  plan: ServicePlan,
-): void {
+export function distributeLabelTags(inputs: PortContext, candidates: readonly Candidate[], plan: ServicePlan): void {
   if (inputs.isIgnored && plan.ports.length === 0 && !plan.isPortless) return;
   inputs.labelTags.distribute(() => registeredPorts(inputs, candidates, plan));
 }
