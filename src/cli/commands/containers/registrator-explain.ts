@@ -12,6 +12,11 @@ import { createRegistrator, type Explanation, formatExplanation } from '../../..
 import { attempt, CliError, type CliIo, command, type ValuesOf } from '../../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../../shared-flags.ts';
 import { writeJson } from '../../json-output.ts';
+import {
+  backendClient,
+  findRunningRegistrator,
+  type RunningRegistrator,
+} from '../../shared/registrator/registrator-command-line.ts';
 import { mappingFlags, noMetrics, createRegistratorContext } from '../../shared/registrator/registrator-flags.ts';
 import { escapeControls } from '../../text-formatting.ts';
 
@@ -26,6 +31,7 @@ export const registratorExplain = command({
   description: [
     "Shows the services that are registered for one container or for all containers, the source of each name, address, tag and check, and how to register skipped ports. By default, the command queries the running agent, so the result reflects the agent's settings.",
     'If you pass registrator flags, or if no agent with the registrator enabled is reachable, the command performs a dry run with the given flags. It never registers anything. A dry run names services as "portolan registrator" does; pass -name-from=application for the default names of the agent.',
+    "In the container of a standalone registrator, the dry run also uses that registrator's flags and agent, unless you pass -http-addr.",
   ],
   flags: { ...mappingFlags, ...clientFlags, ...formatFlag },
   async run({ io, values, args, client }) {
@@ -35,8 +41,9 @@ export const registratorExplain = command({
       ([flag, value]) => Object.hasOwn(mappingFlags, flag) && value !== undefined,
     );
     const agentResult = given === undefined ? await queryAgent(client(), args[0]) : `-${given[0]} was given`;
-    const localExplanations =
-      typeof agentResult === 'string' ? [await explainLocally(io, values, client(), args[0])] : [];
+    const isLocal = typeof agentResult === 'string';
+    const running = isLocal && values['http-addr'] === undefined ? await findRunningRegistrator() : undefined;
+    const localExplanations = isLocal ? [await explainLocally(io, values, running ?? client(), args[0])] : [];
     const explanations = typeof agentResult === 'string' ? localExplanations : agentResult.explanations;
     if (json) {
       const containers = explanations.flatMap((each) => each.containers);
@@ -45,9 +52,13 @@ export const registratorExplain = command({
       writeJson(io, { ...source, engine: explanations[0]?.engine ?? '', containers });
       return 0;
     }
+    const dryRun = (because: string): string =>
+      running === undefined
+        ? `Dry run with the given flags (${because}):`
+        : "Dry run with the flags of this container's registrator:";
     const source =
       typeof agentResult === 'string'
-        ? `Dry run with the given flags (${agentResult}):`
+        ? dryRun(agentResult)
         : `Reported by the agent at ${agentResult.agent} (registrator: ${agentResult.settings || 'default settings'}):`;
     io.stdout.write(escapeControls(`${source}\n\n${explanations.map(formatExplanation).join('\n')}`));
     return 0;
@@ -109,19 +120,32 @@ function changedSettings(settings: RegistratorConfig): string {
 }
 
 /**
- * Computes the explanation in this process, with the registrator flags of this command line. `client` is needed only to
- * construct the registrator and sends no request.
+ * Computes the explanation in this process, with the registrator flags of this command line.
+ * @param target The agent, which is asked only for the host's address, or the registrator whose agent and flags apply.
  */
 async function explainLocally(
   io: CliIo,
   values: ValuesOf<typeof mappingFlags>,
-  client: AgentClient,
+  target: AgentClient | RunningRegistrator,
   container: string | undefined,
 ): Promise<Explanation> {
-  const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock: new SystemClock() });
-  const { hostAddress, ...context } = await createRegistratorContext(values, io.env, logger);
-  await hostAddress.start(() => undefined, { isNeeded: false });
-  hostAddress.stop();
-  const registrator = createRegistrator({ ...context, backend: createHttpBackend(client), logger, metrics: noMetrics });
-  return attempt('Error querying the Docker daemon', registrator.explain(container));
+  const clock = new SystemClock();
+  const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
+  const [client, inherited] =
+    'registry' in target ? [backendClient(io, target.registry, clock, logger), target.values] : [target, {}];
+  try {
+    const { hostAddress, ...context } = await createRegistratorContext(
+      { ...inherited, ...values },
+      io.env,
+      logger,
+      client,
+    );
+    await hostAddress.start(() => undefined, { isNeeded: false });
+    hostAddress.stop();
+    const backend = createHttpBackend(client);
+    const registrator = createRegistrator({ ...context, backend, logger, metrics: noMetrics });
+    return await attempt('Error querying the Docker daemon', registrator.explain(container));
+  } finally {
+    client.close();
+  }
 }

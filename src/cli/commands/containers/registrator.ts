@@ -1,13 +1,6 @@
 import { messageOf } from '../../../base/lib/index.ts';
-import {
-  AgentClient,
-  createHttpBackend,
-  createKvBackend,
-  type KvBackend,
-  resolveClientOptions,
-} from '../../../api-client/index.ts';
+import { type AgentClient, createHttpBackend, createKvBackend, type KvBackend } from '../../../api-client/index.ts';
 import { type Logger, logLevels, sleep } from '../../../base/interfaces/index.ts';
-import { systemRoots } from '../../../platform/net/system-roots.ts';
 import { isJournal } from '../../../platform/log/journal.ts';
 import { createLogger } from '../../../platform/log/logger.ts';
 import { SystemClock } from '../../../platform/system-clock.ts';
@@ -18,17 +11,18 @@ import {
   type Registrator,
   type RegistratorOptions,
 } from '../../../host/registrator/index.ts';
-import { CliError, type CliIo, command, orCliError } from '../../command.ts';
+import { CliError, command } from '../../command.ts';
 import { oneOf } from '../../shared-flags.ts';
 import {
-  mappingFlags,
   noMetrics,
   createRegistratorContext,
   hasStaleSocketMount,
   readAgentCheckOptions,
+  type RegistratorContext,
 } from '../../shared/registrator/registrator-flags.ts';
+import { backendClient, registratorFlags } from '../../shared/registrator/registrator-command-line.ts';
 import { maintainStatusFile } from '../../shared/registrator/registrator-status-file.ts';
-import { parseRegistryUri, type Registry } from '../../shared/registrator/registry-uri.ts';
+import { parseRegistryUri } from '../../shared/registrator/registry-uri.ts';
 import { writeVersion } from '../version.ts';
 
 /** The exit code for an invalid command line, as in gliderlabs/registrator. */
@@ -50,38 +44,7 @@ export const registrator = command({
     'A Portolan agent does not need this separate process. Run "portolan agent -registrator" instead.',
   ],
   usageExitCode,
-  flags: {
-    ...mappingFlags,
-    ttl: { kind: 'int', value: 'SECONDS', help: 'Accepted for compatibility. It has no effect.' },
-    'ttl-refresh': {
-      kind: 'int',
-      value: 'SECONDS',
-      help: 'Accepted for compatibility, together with -ttl. It has no effect.',
-    },
-    'retry-attempts': {
-      kind: 'int',
-      value: 'N',
-      help: 'Number of times to retry the connection to the agent at startup, or -1 for unlimited. Default: 0, or 30 in the images.',
-    },
-    'retry-interval': {
-      kind: 'int',
-      value: 'MS',
-      help: 'Interval between connection attempts, in milliseconds. Default: 2000.',
-    },
-    'on-exit': {
-      kind: 'string',
-      value: 'MODE',
-      help: 'What to do with the services on exit: leave (keep them registered) or deregister. Default: leave.',
-    },
-    'status-file': {
-      kind: 'string',
-      value: 'FILE',
-      help: "Write the state of the connections to this file every two seconds. The image's health check reads it.",
-    },
-    'log-level': { kind: 'string', value: 'LEVEL', help: `Log level: ${logLevels.join(', ')}. Default: info.` },
-    'log-json': { kind: 'bool', help: 'Write logs as JSON.' },
-    version: { kind: 'bool', help: 'Print the version.' },
-  },
+  flags: registratorFlags,
   async run({ io, values, args, help, dependencies }) {
     if (values.version) {
       writeVersion(io, dependencies.version);
@@ -117,7 +80,7 @@ export const registrator = command({
     // containers.
     const keepAliveTimer = setInterval(() => undefined, keepAliveMs);
     try {
-      const context = await createRegistratorContext(values, io.env, logger);
+      const context = await createRegistratorContext(values, io.env, logger, client);
       await waitForAgent(client, values['retry-attempts'] ?? 0, intervalMs, clock, logger, shutdown.signal);
       const kv = kvPrefix === undefined ? undefined : createKvBackend(client, kvPrefix);
       const options =
@@ -149,7 +112,9 @@ export const registrator = command({
         statusFile === undefined
           ? undefined
           : maintainStatusFile(statusFile, () => service.status(), { clock, logger }, shutdown.signal),
-        kv === undefined ? undefined : removeStaleKeys(kv, service, options, clock, logger, shutdown.signal),
+        kv === undefined
+          ? undefined
+          : removeStaleKeys(kv, service, options, context.hostAddress, clock, logger, shutdown.signal),
       ]);
       await new Promise<void>((resolve) => {
         if (shutdown.signal.aborted) resolve();
@@ -201,7 +166,8 @@ function forKvBackend(options: RegistratorOptions): RegistratorOptions {
 async function removeStaleKeys(
   kv: KvBackend,
   service: Registrator,
-  { deregister, cleanup, hostname, resyncMs, ip, hostAddress }: RegistratorOptions,
+  { deregister, cleanup, hostname, resyncMs, ip }: RegistratorOptions,
+  hostAddress: RegistratorContext['hostAddress'],
   clock: SystemClock,
   logger: Logger,
   signal: AbortSignal,
@@ -211,8 +177,8 @@ async function removeStaleKeys(
   if (deregister.kind !== 'always' && !cleanup) return;
   const isLeftover = (id: string): boolean => cleanup && leftoverContainer(id, hostname) !== undefined;
   const isOfOtherHost = (id: string, address: string): boolean => {
-    const { ipv4, ipv6 } = hostAddress();
-    return (parseDefaultId(id)?.host ?? hostname) !== hostname && ![ip, ipv4, ipv6].includes(address);
+    const own = [hostAddress.current, hostAddress.detected].flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]);
+    return (parseDefaultId(id)?.host ?? hostname) !== hostname && ![ip, ...own].includes(address);
   };
   while (!signal.aborted) {
     const { reconciledMs, engineId } = service.status();
@@ -227,18 +193,6 @@ async function removeStaleKeys(
     }
     await sleep(clock, reconciledMs === undefined ? startupPollMs : resyncMs, signal).catch(() => undefined);
   }
-}
-
-function backendClient(
-  { env }: CliIo,
-  { httpAddr, requiresTls }: Registry,
-  clock: SystemClock,
-  logger: Logger,
-): AgentClient {
-  const options = orCliError(() => resolveClientOptions(env, { httpAddr }));
-  if (options.warning !== undefined) logger.warn(options.warning);
-  const scheme = requiresTls ? 'https' : options.scheme;
-  return new AgentClient({ ...options, scheme, systemTrust: () => ({ ca: systemRoots(env)?.slice() }) }, clock);
 }
 
 /** Waits until the agent responds to `/v1/status/leader`, like the startup ping of gliderlabs/registrator. */
