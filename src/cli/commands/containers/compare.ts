@@ -64,7 +64,7 @@ export const compare = command({
       expectNoArgs(args);
       const json = wantsJson(values.format);
       const asAgent = { ...values, 'name-from': values['name-from'] ?? ['application'] };
-      const { hostAddress, ...context } = await createRegistratorContext(asAgent, io.env, logger);
+      const { hostAddress, ...context } = await createRegistratorContext(asAgent, io.env, logger, client());
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });
       const agent = createHttpBackend(client());
