@@ -50,7 +50,8 @@ test.skipIf(skip)(
     await start('unrelated-killed');
     await engine.docker('kill', 'unrelated-killed');
     await start('guest', '--network=one-box_box');
-    await start('sidecar', '--network=container:guest');
+    const sidecar = ['--name=sidecar', '-l', 'SERVICE_NAME=sidecar', '--network=container:guest', '--entrypoint=sleep'];
+    await engine.docker('run', '-d', ...sidecar, 'acme/one', '600');
     await waitForServices('guest', 'shop', 'sidecar', 'stock');
 
     const [first, second] = [await everything('one-box'), await everything('second')];
@@ -59,6 +60,9 @@ test.skipIf(skip)(
     expect(second).toContain('second-shop-1');
     expect(second).not.toMatch(/unrelated|guest|sidecar|one-box-(?:shop|stock|portolan)/);
 
+    expect(await inAgent('one-box', 'portolan registrator explain unrelated-early 2>&1; true')).toContain(
+      "No such container: unrelated-early on the agent's networks",
+    );
     await engine.docker('network', 'connect', 'one-box_box', 'unrelated-early');
     await waitForServices('guest', 'shop', 'sidecar', 'stock', 'unrelated-early');
     await engine.docker('network', 'disconnect', 'one-box_box', 'unrelated-early');

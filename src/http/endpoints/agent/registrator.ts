@@ -66,7 +66,10 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
     engines.map((engine, at) => viewOf(engine, lists?.[at], name === '' ? undefined : name, options)),
   );
   const found = views.filter((view) => view !== undefined);
-  if (found.length === 0 && name !== '') throw new HttpError(404, `No such container: ${name}`);
+  if (found.length === 0 && name !== '') {
+    const limit = settings.scope === 'own-networks' ? " on the agent's networks (registrator.scope)" : '';
+    throw new HttpError(404, `No such container: ${name}${limit}`);
+  }
   const isComplete = name === '' && found.every(({ error }) => error === undefined);
   const assessed = deployed && isComplete ? await deployed.update(found.flatMap(({ containers }) => containers)) : [];
   const { ipv4, ipv6, source, reach, missing } = registrator.hostAddress();
