@@ -88,7 +88,28 @@ describe.skipIf(skip)('a registrator on a bridge', { timeout, tags: 'release' },
     await waitForAddresses(far, [near]);
     expect(await get(`http://${near}:9000/`)).toBe('own');
     expect(await explain()).toMatch(/address +10\.0\.0\.12 .*the agent on this host/);
-    expect(await own.sh(`docker exec registrator portolan compare -http-addr=${dialed}:8500`)).not.toContain(gateway);
+    expect(await own.sh(`docker exec registrator portolan compare -http-addr=${dialed}:8500`)).toMatch(
+      /^No differences/,
+    );
+  });
+
+  test("it writes the address of Portolan's agent to the key-value store, and removes the key with the gateway", async () => {
+    const waitForValues = (value: string): Promise<unknown> =>
+      pollCommand(`only the value ${value}`, async () => {
+        const text = await get(`http://${near}:8500/v1/kv/services/orders/?recurse`).catch(() => '[]');
+        return (JSON.parse(text) as { Value: string }[]).map(({ Value }) => atob(Value)).join() === value;
+      });
+    for (const [bind, expected] of [
+      ['127.0.0.1', gateway],
+      [near, near],
+    ]) {
+      await own.sh(`docker rm -f registrator agent 2>/dev/null
+        docker run -d --name agent --network host -v data:/portolan/data ${image} \\
+          agent -server -bootstrap -node=custom -client=0.0.0.0 -bind=${bind}`);
+      await startRegistrator(`consulkv://${gateway}:8500/services`);
+      await waitForValues(`${expected}:9000`);
+    }
+    expect(await own.sh('docker logs registrator 2>&1')).toContain('removed a stale key');
   });
 
   test("it reports the port instead of registering a central server's address, although the node has its host's name", async () => {

@@ -105,7 +105,9 @@ export const registrator = command({
         },
       });
       const isNeeded = context.engine.ecsTask === undefined && context.options.ip === '' && !context.options.internal;
+      shutdown.signal.addEventListener('abort', () => context.hostAddress.stop(), { once: true });
       await context.hostAddress.start(() => service.reconcile(), { isNeeded });
+      shutdown.signal.throwIfAborted();
       service.start();
       const statusFile = values['status-file'];
       const tasks = Promise.all([
@@ -120,7 +122,6 @@ export const registrator = command({
         if (shutdown.signal.aborted) resolve();
         else shutdown.signal.addEventListener('abort', () => resolve(), { once: true });
       });
-      context.hostAddress.stop();
       await tasks;
       if (fatalError !== undefined) {
         logger.error('Exiting, because only a restart of this container mounts the new Docker socket', {

@@ -71,7 +71,7 @@ export class AgentObserver {
     this.#ownAddress = await findOwnAddress(candidates, locate);
     if (this.#ownAddress !== undefined && !needsGateway(this.#ownAddress)) return;
     const isRemote = dialed !== undefined && (await locate(dialed)) === 'other-host';
-    this.#updateOtherHost(isRemote ? dialed : await findOtherHost(members, locate), members);
+    this.#updateOtherHost(isRemote ? dialed : await findOtherHost(advertised, members, locate), members);
   }
 
   /** A failed member may return at any time, so it remains another host. It never becomes one, because it may be gone. */
@@ -122,8 +122,14 @@ async function findOwnAddress(
   return undefined;
 }
 
-async function findOtherHost(members: readonly ListedMember[], locate: Locate): Promise<string | undefined> {
-  const addresses = new Set(members.flatMap(({ Addr, Status }) => (Status === memberStatus.alive ? Addr : [])));
+async function findOtherHost(
+  advertised: string | undefined,
+  members: readonly ListedMember[],
+  locate: Locate,
+): Promise<string | undefined> {
+  const alive = members.flatMap(({ Addr, Status }) => (Status === memberStatus.alive ? Addr : []));
+  // The agent's address comes first, so that it is not the one that a firewall makes look like another host.
+  const addresses = new Set(advertised === undefined ? alive : [advertised, ...alive]);
   // A single agent may advertise the public address of a NAT router.
   if (addresses.size < 2) return undefined;
   let probes = 0;

@@ -58,7 +58,7 @@ export async function findRunningRegistrator(): Promise<RunningRegistrator | und
       { name: 'registrator', operands: 'URI', flags: registratorFlags },
       argv,
     );
-    return { values: values as ValuesOf<typeof registratorFlags>, registry: parseRegistryUri(args[0] ?? '') };
+    return { values, registry: parseRegistryUri(args[0] ?? '') };
   } catch {
     // The system has no /proc, or the main process is another command.
     return undefined;

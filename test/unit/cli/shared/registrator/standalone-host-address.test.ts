@@ -41,7 +41,7 @@ async function start(world: World) {
     if (world.isAgentDown) throw new Error('connection refused');
     const self = { Addr: world.advertised ?? own, Status: memberStatus.alive };
     const peers = Object.entries(world.peers ?? {}).map(([Addr, status]) => ({ Addr, Status: memberStatus[status] }));
-    if (path.endsWith('members')) return isDenied('members') ? [] : [self, ...peers];
+    if (path.endsWith('members')) return isDenied('members') ? [] : [...peers, self];
     if (isDenied('self')) throw new UnexpectedResponseError(403, 'Permission denied');
     return { Member: self };
   };
@@ -166,6 +166,11 @@ test('another host counts from its join until it leaves, and is logged once with
     expect.stringMatching(/not registered: .* otherHost=10\.0\.0\.13 fix=start the registrator with -ip/),
   ]);
   expect(await after({ denied: [], peers: { [peer]: 'left' } })).toBe(gateway);
+});
+
+test('behind firewalls, a failed host still counts', async () => {
+  const { after } = await start({ firewalled: [own, peer], peers });
+  expect(await after({ peers: { [peer]: 'failed' } }, 600_000)).toBe('problem');
 });
 
 test('a restarted agent has two minutes to find the other hosts again', async () => {
