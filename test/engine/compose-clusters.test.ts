@@ -183,7 +183,7 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
       expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://client:8500/ui/')).toContain('<html');
     });
 
-    test('doctor names the network that a container on the default bridge must join', async () => {
+    test('ps and doctor say that a container on the default bridge must join the network', async () => {
       const { engine } = build;
       const labels = ['NAME=blog', 'CHECK_HTTP=/', 'CHECK_INTERVAL=1s'].map((label) => `--label=SERVICE_${label}`);
       const server = ['busybox:1.36', 'sh', '-c', 'echo blog >/tmp/index.html; exec httpd -f -p 8080 -h /tmp'];
@@ -191,11 +191,10 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
       onTestFinished(async () => {
         await engine.docker('rm', '-f', 'blog');
       });
-      await waitForOutput(
-        'the advice',
-        () => inside('client', 'sh', '-c', 'portolan doctor -cluster -format=json || true'),
-        (output) => output.includes(`--network ${folder}_cluster`),
-      );
+      for (const command of ['ps', 'doctor']) {
+        const output = await inside('client', 'sh', '-c', `portolan ${command} blog 2>&1 || true`);
+        expect(output.replaceAll(/\s+/g, ' ')).toContain('sees only the containers on its own networks');
+      }
       await engine.docker('network', 'connect', `${folder}_cluster`, 'blog');
       await waitForOutput('blog passing', () => passing('blog'), one);
     });

@@ -55,7 +55,7 @@ test.skipIf(skip)(
     await waitForServices('guest', 'shop', 'sidecar', 'stock');
 
     const [first, second] = [await everything('one-box'), await everything('second')];
-    expect(first).toMatch(/"kind":"started","container":"sidecar"/);
+    expect(first).toMatch(/"kind":\s*"started",\s*"container":\s*"sidecar"/);
     expect(first).not.toMatch(/unrelated|second-(?:shop|stock|portolan)/);
     expect(second).toContain('second-shop-1');
     expect(second).not.toMatch(/unrelated|guest|sidecar|one-box-(?:shop|stock|portolan)/);

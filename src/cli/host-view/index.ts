@@ -38,3 +38,4 @@ export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';
 export { clusterAvailability } from './cluster-availability.ts';
 export { replicasOf } from './compose-lookup.ts';
+export { scopeAdvice } from './scope-advice.ts';

@@ -23,6 +23,7 @@ import {
   toJsonRows,
   formatQueryError,
   toAnsi,
+  scopeAdvice,
 } from '../../host-view/index.ts';
 import { writeJson } from '../../json-output.ts';
 
@@ -102,7 +103,9 @@ export const ps = command({
         const remedy = 'Run this command on the host that should have it.';
         throw failed(`Cannot tell whether another host has ${target}. ${printable(listing.uncertainty)}\n${remedy}`);
       }
-      throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
+      throw failed(
+        `No such container or service: ${target}. Run "portolan ps" to list them.${scopeAdvice(host.settings)}`,
+      );
     }
     const targets = isComposeService ? replicas.map(({ name }) => name) : target === undefined ? undefined : [target];
     const isTarget = (name: string | undefined): boolean => targets?.some((each) => each === name) ?? true;
