@@ -82,7 +82,7 @@ describe.skipIf(skipReason !== undefined)('a copy of a local example', { timeout
     expect(status).toMatch(/^Uid:(\s+8500){4}$/m);
     await machine.stopDocker();
     await machine.startDocker();
-    await machine.sh('docker run -d -p 80 -l SERVICE_NAME=later busybox:1.36 httpd -f');
+    await machine.sh('docker run -d --network traefik_default -p 80 -l SERVICE_NAME=later busybox:1.36 httpd -f');
     await waitForPassing('later', 1);
   });
 
