@@ -156,6 +156,8 @@ export class AntiEntropy {
   readonly #blocked: BlockedRegistrations;
   readonly #earlyRetries: EarlyRetries;
   readonly #downgraded: DowngradedServices;
+  /** The name under which the catalog last listed each service of this node, by ID. */
+  #listedNames = new Map<string, string>();
   #started = false;
   readonly #stopped = new AbortController();
   #paused = 0;
@@ -411,7 +413,11 @@ export class AntiEntropy {
   async #compareServices(remote: readonly NodeService[]): Promise<void> {
     const state = this.#state;
     const remoteIds = new Set<string>();
-    await forEachSliced(this.#clock, remote, ({ ID }) => remoteIds.add(ID));
+    this.#listedNames = new Map();
+    await forEachSliced(this.#clock, remote, ({ ID, Service }) => {
+      remoteIds.add(ID);
+      this.#listedNames.set(ID, Service);
+    });
     dropObsoleteRemovals(state.removedServices, remoteIds);
     await forEachSliced(this.#clock, state.services.keys(), (id) => {
       if (!remoteIds.has(id)) state.markServiceDirty(id);
@@ -573,6 +579,8 @@ export class AntiEntropy {
     const checks = this.#unsyncedChecksOf(local);
     const token = this.tokenOf(local);
     const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
+    if (rejection === undefined) this.#listedNames.set(id, service.Service);
+    else if (isAclDenial(rejection) && (await this.#removeFormerName(local))) return await this.#syncService(id);
     state.markServiceInSync(id, service);
     // If the service was rejected as invalid, its checks stay unsynced and are sent separately later. They can still be
     // registered if the catalog holds an earlier version of the service.
@@ -587,6 +595,20 @@ export class AntiEntropy {
     this.#logSynced(`service ${id}`, readinessMessages.serviceSynced, { service: id }, local.origin);
     for (const { CheckID } of checks)
       this.#logSynced(`check ${CheckID}`, readinessMessages.checkSynced, { check: CheckID }, local.origin);
+  }
+
+  /**
+   * Removes a container's service that the catalog lists under an earlier name. A rename needs write access to both
+   * names, and after a denial, nothing would correct the old entry's port.
+   * @returns whether the service can be sent again.
+   */
+  async #removeFormerName({ service, token, origin }: LocalService): Promise<boolean> {
+    const listedName = this.#listedNames.get(service.ID) ?? service.Service;
+    if (origin !== 'registrator' || listedName === service.Service) return false;
+    if (!(await this.#deregister('service', service.ID, { token, origin, isRejected: false }))) return false;
+    this.#listedNames.delete(service.ID);
+    this.#state.markServiceAndChecksDirty(service.ID);
+    return true;
   }
 
   /**

@@ -1149,3 +1149,32 @@ test('a service that is removed and registered again before the next sync loses 
   expect([...servers.services.keys()]).toEqual(['web-1']);
   expect([...servers.checks.keys()]).toEqual([]);
 });
+
+describe("a container's service whose rename is denied", () => {
+  const acl = { user: () => 'user', files: () => 'files', agent: () => 'agent', accessorOf: async () => 'accessor' };
+
+  test.each([
+    ['only the old name', ['postgres'], 'shop-db', []],
+    ['only the new name', ['shop-db'], 'shop-db', ['shop-db']],
+    ['nothing, and the name has not changed', [], 'postgres', ['postgres']],
+  ])('if the token allows %s', async (_title, allowed, name, listed) => {
+    const { servers, state, antiEntropy } = setUp(0, { acl });
+    const register = (serviceName: string): Promise<void> => {
+      const service = serviceRecord({ id: 'db', name: serviceName, port: 5432 });
+      state.setService({ service, token: '', origin: 'registrator' });
+      for (const { check, definition } of serviceChecks('n1', service, [{ ttlMs: 1000 }]))
+        state.setCheck({ check, definition, token: '', origin: 'registrator' });
+      return antiEntropy.syncChanges();
+    };
+    antiEntropy.start();
+    await register('postgres');
+    servers.reject = (method, { Service, Token }) => {
+      const names = [Service as NodeService | undefined, servers.services.get('db')].flatMap((it) => it?.Service ?? []);
+      const isAllowed = Token === 'agent' || names.every((each) => (allowed as string[]).includes(each));
+      return /^Catalog\.(?:Register|Deregister)$/.test(method) && !isAllowed ? 'Permission denied' : undefined;
+    };
+    await register(name);
+    expect([...servers.services.values()].map(({ Service }) => Service)).toEqual(listed);
+    expect([...servers.checks.values()].map(({ ServiceName }) => ServiceName)).toEqual(listed);
+  });
+});
