@@ -2,7 +2,7 @@
  * Summarizes each service and node for datacenter-wide lists. The UI fetches such a list again after each change, and
  * with ten thousand services the full records would be a hundred times as large as the summaries.
  */
-import { ShardedSet } from '../lib/index.ts';
+import { ShardedSet, withOwnResult } from '../lib/index.ts';
 import { memberMetaKeys } from './call-metadata.ts';
 import { type CheckServiceNode, consulServiceId, type HealthCheck, type NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query-options.ts';
@@ -100,7 +100,7 @@ export function* summarizeNodeSliced({
   }
   const unhealthy = { Critical: 0, Warning: 0 };
   for (const check of Checks ?? []) {
-    countWorstStatus(unhealthy, [check]);
+    countWorstStatus(unhealthy, [withOwnResult(check)]);
     yield;
   }
   return Object.freeze({

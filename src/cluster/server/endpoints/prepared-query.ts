@@ -4,7 +4,7 @@
  */
 import { GoDurationError, parseGoDuration } from '../../../base/codec/index.ts';
 import { type Random, shuffled } from '../../../base/interfaces/index.ts';
-import { filterSliced, runSliced } from '../../../base/lib/index.ts';
+import { filterSliced, runSliced, withOwnResult } from '../../../base/lib/index.ts';
 import {
   CallError,
   hiddenQueryToken,
@@ -205,7 +205,7 @@ function instanceFilter(query: ServiceQuery): (instance: Instance) => boolean {
   const nodeMeta = metaPairs(query.NodeMeta) ?? [];
   const serviceMeta = metaPairs(query.ServiceMeta) ?? [];
   return ({ Node, Service, Checks }) => {
-    if (Checks.some(({ CheckID, Status }) => unwanted(Status) && !ignored.has(CheckID))) return false;
+    if (Checks.some((check) => unwanted(withOwnResult(check).Status) && !ignored.has(check.CheckID))) return false;
     const own = new Set((Service.Tags ?? []).map((tag) => tag.toLowerCase()));
     return (
       wanted.every((tag) => own.has(tag)) &&

@@ -1,6 +1,7 @@
 // Tests the execution of prepared queries: result selection, ordering and failover.
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
+import { downgrade } from '../../../../../src/base/lib/index.ts';
 import {
   CallError,
   type Coordinate,
@@ -100,6 +101,13 @@ describe('query results', () => {
   ])('the result contains %s', async (_, Service, expected) => {
     await create({ Service });
     expect((await execute()).toSorted()).toEqual(expected);
+  });
+
+  test('a check that is a warning only because of an ignored one counts as passing', async () => {
+    const Check = downgrade(check({ Node: 'c', CheckID: 'other', Status: 'passing', Output: '' }));
+    await single.call('Catalog.Register', { Node: 'c', Address: '192.0.2.3', SkipNodeUpdate: true, Check });
+    await create({ Service: { IgnoreCheckIDs: ['c'], OnlyPassing: true } });
+    expect(await execute()).toContain('c');
   });
 
   test('the result of a Connect query contains the terminating gateways of the service', async () => {
