@@ -114,7 +114,7 @@ export class StandaloneHostAddress {
     const alternative = isDenied
       ? 'give its token agent:read'
       : 'use an agent on this host that advertises that address';
-    const hint = `start the registrator with -ip and this host's address, or ${alternative}`;
+    const hint = `start the registrator with -ip and this host's address (beside -internal, with -advertise), or ${alternative}`;
     return { source: gateway.source, missing: { reason, hint } };
   }
 
