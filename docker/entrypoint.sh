@@ -30,7 +30,8 @@ list_addresses() {
 # For IPv6, it prints a template, because the agent knows which addresses are stable.
 interface_address() {
   [ -e "/sys/class/net/$1" ] || ip link show dev "$1" >/dev/null 2>&1 || {
-    echo "==> $2=$1: there is no such interface in this container. Use one of: $(ls -x /sys/class/net)" >&2
+    # shellcheck disable=SC2046
+    echo "==> $2=$1: there is no such interface in this container. Use one of:" $(ls /sys/class/net) >&2
     exit 1
   }
   link_local=''
