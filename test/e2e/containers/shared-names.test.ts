@@ -111,3 +111,13 @@ test('ps and doctor name the Traefik routers whose containers share the name of 
     expect(code).toBe(0);
   }
 });
+
+test("doctor names the services of an image whose name is no service's", async () => {
+  const labels = { 'com.docker.compose.project': 'crm', 'com.docker.compose.service': 'store' };
+  engines[0]!.run({ name: 'crm-store-1', image: 'library/mariadb:11', ports: { 3306: 3306 }, labels });
+  const { code } = await waitUntil('the name of the service', async () => {
+    const result = await cli('doctor', 'mariadb.service.consul');
+    return result.text.includes('containers with such an image are registered as crm-store.') && result;
+  });
+  expect(code).toBe(1);
+});

@@ -1,7 +1,7 @@
 /** Chooses the name of a service that no label names, from the sources that `name_from` selects. */
 import { createHash } from 'node:crypto';
 import { isCreatedByCompose } from '../../../base/lib/index.ts';
-import { dnsLabelBytesMax, serviceNameDnsProblem } from '../../../base/model/index.ts';
+import { dnsLabelBytesMax, imageNameOf, serviceNameDnsProblem } from '../../../base/model/index.ts';
 import {
   composeLabels,
   type ContainerFacts,
@@ -119,7 +119,7 @@ export function imageName({ inspect, imageTags = [] }: ContainerFacts): DefaultN
   if (image === '') return { name: containerName(inspect), because: 'container name (the container has no image)' };
   const tag = isImageId(image) ? imageTags.toSorted()[0] : undefined;
   return {
-    name: lastElement(tag ?? image),
+    name: imageNameOf(tag ?? image),
     because: tag === undefined ? `image ${image}` : `image ${tag} (started by image ID)`,
   };
 }
@@ -127,9 +127,4 @@ export function imageName({ inspect, imageTags = [] }: ContainerFacts): DefaultN
 /** Returns whether the reference is an image ID, which is not a meaningful service name. */
 export function isImageId(image: string): boolean {
   return image.startsWith('sha256:') || /^[0-9a-f]{12}$|^[0-9a-f]{64}$/.test(image);
-}
-
-function lastElement(image: string): string {
-  const path = image.replace(/@.*$/, '');
-  return path.slice(path.lastIndexOf('/') + 1).replace(/:.*$/, '');
 }
