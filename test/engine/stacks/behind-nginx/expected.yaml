@@ -3,9 +3,9 @@ explain:
     - '5432/tcp skipped: bound to 127.0.0.1, which only this host can reach; publish it on another address, or allow loopback bindings'
   gitea:
     - '3000/tcp skipped: bound to 127.0.0.1, which only this host can reach; publish it on another address, or allow loopback bindings'
-    - gitea-22 at host:2222
+    - behind-nginx-gitea-22 at host:2222
   grafana:
     - '3000/tcp skipped: bound to 127.0.0.1, which only this host can reach; publish it on another address, or allow loopback bindings'
 dns:
-  gitea-22:
+  behind-nginx-gitea-22:
     - 'host:2222: gitea:22'

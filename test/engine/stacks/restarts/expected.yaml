@@ -4,10 +4,10 @@ explain:
   broken:
     - 'skipped: the container is exited (exit code 1); start it'
   flaky:
-    - 'importer at host:7070, critical: restart loop: 5 starts within 5m0s, last exit code 1'
+    - 'restarts-flaky at host:7070, critical: restart loop: 5 starts within 5m0s, last exit code 1'
   metrics:
-    - prometheus at host:9090
+    - restarts-metrics at host:9090
 dns:
-  importer: []
-  prometheus:
+  restarts-flaky: []
+  restarts-metrics:
     - 'host:9090: prometheus:9090'

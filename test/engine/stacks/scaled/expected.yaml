@@ -1,22 +1,22 @@
 explain:
   api:
-    - api at host:*
-    - api at host:*
-    - api at host:*
+    - scaled-api at host:*
+    - scaled-api at host:*
+    - scaled-api at host:*
   db:
     - '33060/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
-    - mysql at host:3306
+    - scaled-db at host:3306
   lb:
-    - haproxy-80 at host:8080
-    - haproxy-8404 at host:8404
+    - scaled-lb-80 at host:8080
+    - scaled-lb-8404 at host:8404
 dns:
-  api:
+  scaled-api:
     - 'host:*: api:3000'
     - 'host:*: api:3000'
     - 'host:*: api:3000'
-  haproxy-80:
-    - 'host:8080: haproxy:80'
-  haproxy-8404:
-    - 'host:8404: haproxy:8404'
-  mysql:
+  scaled-db:
     - 'host:3306: mysql:3306'
+  scaled-lb-80:
+    - 'host:8080: haproxy:80'
+  scaled-lb-8404:
+    - 'host:8404: haproxy:8404'

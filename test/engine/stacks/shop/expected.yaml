@@ -6,19 +6,19 @@ explain:
   migrate:
     - 'skipped: the container is exited (exit code 0); start it'
   nginx:
-    - nginx-443 at host:443
-    - nginx-80 at host:80
+    - shop-nginx-443 at host:443
+    - shop-nginx-80 at host:80
   queue:
     - '4369/tcp 5671/tcp 5672/tcp 15671/tcp 15691/tcp 15692/tcp 25672/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
-    - rabbitmq at host:15672
+    - shop-queue at host:15672
   web:
     - '3000/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
   worker:
     - '3000/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
 dns:
-  nginx-443:
+  shop-nginx-443:
     - 'host:443: nginx:443'
-  nginx-80:
+  shop-nginx-80:
     - 'host:80: nginx:80'
-  rabbitmq:
+  shop-queue:
     - 'host:15672: rabbitmq:15672'
