@@ -1170,7 +1170,7 @@ describe("a container's service whose rename is denied", () => {
     await register('postgres');
     servers.reject = (method, { Service, Token }) => {
       const names = [Service as NodeService | undefined, servers.services.get('db')].flatMap((it) => it?.Service ?? []);
-      const isAllowed = Token === 'agent' || names.every((each) => (allowed as string[]).includes(each));
+      const isAllowed = Token === 'agent' || names.every((each) => allowed.includes(each));
       return /^Catalog\.(?:Register|Deregister)$/.test(method) && !isAllowed ? 'Permission denied' : undefined;
     };
     await register(name);
