@@ -358,10 +358,10 @@ describe.skipIf(skip)('swarm', { timeout: 180_000 }, () => {
       const overlay = await fixture.run('attached', '--network', 'over', '-p', '8203:80', 'acme/one');
       expect(await fixture.instances(overlay, 1)).toMatchObject([{ address: hostAddress, port: 8203 }]);
       expect(await fixture.instances(await task('inhost'), 1)).toMatchObject([
-        { id: '80', name: 'one', address: hostAddress, port: 8201 },
+        { id: '80', name: 'inhost', address: hostAddress, port: 8201 },
       ]);
       expect(await fixture.instances(await task('ingress'), 1)).toMatchObject([
-        { id: '80', name: 'one', address: hostAddress, port: 8202 },
+        { id: '80', name: 'ingress', address: hostAddress, port: 8202 },
       ]);
     } finally {
       await fixture.close();
