@@ -313,7 +313,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
     await runContainer('edge-old', { 'com.docker.compose.project': 'edge', 'com.docker.compose.service': 'old' });
     // The test waits for the first check result. Until then the new service is critical, and the page would select it
     // as the worst row.
-    await expect.poll(() => passing('app'), slowly).toHaveLength(1);
+    await expect.poll(() => passing('edge-old'), slowly).toHaveLength(1);
     await open(hostPath);
     await row('edge-old').waitFor();
     const details = page.getByRole('complementary', { name: 'Details' });

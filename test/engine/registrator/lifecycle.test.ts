@@ -200,7 +200,9 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
     ]);
     const { stdout } = await cli('ps');
     expect(stdout).toMatch(/typo .*\n.*warning: label SERVICE_7103_NAME: 7103 is the host port/);
-    expect(stdout.match(/warning/g)).toHaveLength(1);
+    const flower = (await cli('ps flower')).stdout;
+    expect(flower).toContain('air-flower');
+    expect(flower).not.toMatch(/warning|share/);
     expect(stdout).not.toContain('443/tcp');
     expect(await cli('ps private')).toMatchObject({ code: 0 });
   });
