@@ -124,7 +124,7 @@ export function imageName({ inspect, imageTags = [] }: ContainerFacts): DefaultN
   };
 }
 
-/** Returns whether the reference is an image ID, which is not a meaningful service name. */
+/** Returns whether a container names its image by ID, which is not a meaningful service name. */
 export function isImageId(image: string): boolean {
   return image.startsWith('sha256:') || /^[0-9a-f]{12}$|^[0-9a-f]{64}$/.test(image);
 }
