@@ -1,10 +1,10 @@
 // One run of the simulated host's agent. The agent's own assembly connects the host's components, and its lifecycle starts
-// and stops them. It omits gossip, the host report, the HTTP API and the ordinary DNS port.
+// and stops them. It omits gossip, the HTTP API and the ordinary DNS port.
 import type { RemoteInfo } from 'node:dgram';
 import type { ClusterComponents } from '../../../../src/agent/assembly/cluster.ts';
 import { assembleConnectByName } from '../../../../src/agent/assembly/connect-by-name.ts';
 import { type AgentContext, createHostModel } from '../../../../src/agent/assembly/context.ts';
-import { assembleLocal } from '../../../../src/agent/assembly/local.ts';
+import { assembleLocal, type LocalComponents } from '../../../../src/agent/assembly/local.ts';
 import { createClientLookups } from '../../../../src/agent/cluster/client-lookups.ts';
 import { createServerLookups } from '../../../../src/agent/cluster/server-lookups.ts';
 import { AgentLifecycle, type Components } from '../../../../src/agent/lifecycle.ts';
@@ -38,6 +38,8 @@ export interface World {
   readonly catalog: Catalog;
   /** Whether the agent is the cluster's only server, instead of a client. */
   readonly isServer: boolean;
+  /** The settings of the registrator in HCL. With them, the agent sends host reports and has no calls by name. */
+  readonly registrator?: string;
 }
 
 const nothing = (): void => undefined;
@@ -46,10 +48,11 @@ const absent = { start: async () => [], stop: nothing, check: nothing, replace: 
 const configs = new Map<string, Config>();
 
 /** Returns a configuration. It is cached, because loading one takes several ms. */
-function configOf({ isServer, catalog }: World): Config {
+function configOf({ isServer, catalog, registrator }: World): Config {
   const tokens = `tokens { default = "${aclTokens.host}" dns = "${aclTokens.reader}" }`;
   const text = `node_name = "${hostNode.name}" data_dir = "/data" server = ${isServer} disable_coordinates = true
-    container_dns = true virtual_addresses { enabled = true } registrator { enabled = true }
+    ${registrator === undefined ? 'container_dns = true virtual_addresses { enabled = true }' : ''}
+    registrator { enabled = true ${registrator ?? ''} }
     ${catalog.hasAcls ? `acl { enabled = true default_policy = "deny" ${tokens} }` : ''}`;
   if (!configs.has(text)) {
     const files = [{ path: 'agent.hcl', text, format: 'hcl' }] as const;
@@ -64,6 +67,7 @@ export class AgentProcess {
   /** The time at which the start was complete, in ms. */
   readyAtMs: number | undefined;
   isStopping = false;
+  local!: LocalComponents;
   readonly #world: World;
   readonly #exit = new AbortController();
   readonly #lifecycle: AgentLifecycle;
@@ -160,7 +164,7 @@ export class AgentProcess {
 
   #assemble(context: AgentContext, firstWriteMs: number): Components {
     const { config, clock, random, logger, addresses } = context;
-    const { catalog, isServer } = this.#world;
+    const { catalog, isServer, registrator } = this.#world;
     const cacheGeneration = new CacheGeneration({ isEnabled: () => true, canServeReads: () => false });
     const tokens = new AgentTokens({ configured: tokensOf(config), files: undefined, logger });
     const onChange = (): void => local.sync.nodeInfoChanged();
@@ -181,7 +185,7 @@ export class AgentProcess {
       shutdown: nothing,
     };
     const cluster = { cacheGeneration, tokens, nodeMeta, role, membership } as unknown as ClusterComponents;
-    const local = assembleLocal(context, cluster);
+    const local = (this.local = assembleLocal(context, cluster));
     const dns = { caller: role.dnsCaller(), token: () => tokens.dns, cacheGeneration, clock, random, logger, metrics };
     const leftOut = ['certificates', 'tokenMonitor', 'addressMonitor', 'coordinateReports', 'cache', 'telemetry'];
     return {
@@ -191,8 +195,7 @@ export class AgentProcess {
       ...assembleConnectByName(context, cluster, local, dns),
       addresses,
       joins: [],
-      deployed: absent,
-      hostReporter: absent,
+      ...(registrator === undefined && { deployed: absent, hostReporter: absent }),
       reachabilityMonitor: absent,
       reachabilityWarning: { checkMembers: nothing },
       signals: { isLeaving: false },

@@ -3,6 +3,7 @@ import { clientRole, consulServerTags, restoringTag } from '../../../../src/clus
 import { portolanVersionTag, readServiceMeta } from '../../../../src/base/lib/index.ts';
 import { consulMemberProtocol, emptyPolicy, emptyToken, memberStatus } from '../../../../src/base/model/index.ts';
 import type { CallName, CallReply, CallRequest, Member, MemberStatus } from '../../../../src/base/model/index.ts';
+import type { HealthCheck, HostReport } from '../../../../src/base/model/index.ts';
 import { createServer, MemoryLog, type Server } from '../../../../src/cluster/server/index.ts';
 import { StateStore } from '../../../../src/cluster/state/index.ts';
 import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -116,8 +117,17 @@ export class Catalog {
     await this.#call('Catalog.Register', request as never);
   }
 
-  hostServices(): readonly { readonly Service: string; readonly Address: string }[] {
+  hostServices(): readonly { readonly ID: string; readonly Service: string; readonly Address: string }[] {
     return this.#store.nodeServiceList(hostNode.name).result?.list ?? [];
+  }
+
+  hostChecks(): readonly HealthCheck[] {
+    return this.#store.nodeChecks(hostNode.name).result;
+  }
+
+  async hostReport(): Promise<HostReport | undefined> {
+    return (await this.#call('Internal.HostReports', { Node: hostNode.name, Name: '', OnlyProblems: false, Offset: 0 }))
+      .Reports[0]?.Report;
   }
 
   /** Returns the simulated host's services that pass all checks and have a cluster port. */
