@@ -158,8 +158,8 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
       await put(`/v1/agent/service/deregister/${serviceId}`, signal);
     },
 
-    async endMaintenance({ id }, signal) {
-      await put(`/v1/agent/service/maintenance/${id}`, signal, { query: { enable: 'false' } });
+    async endDrain({ id }, reason, signal) {
+      await put(`/v1/agent/service/maintenance/${id}`, signal, { query: { enable: 'false', reason } });
     },
 
     async setCheckStatus(checkId, status, output, signal) {

@@ -1,5 +1,5 @@
 /** Reads the notes of maintenance checks. A drain is a maintenance mode whose notes have a fixed format. */
-import { isDefaultMaintenanceReason, parseDrainReason } from '../base/lib/index.ts';
+import { isDefaultMaintenanceReason, parseDrainReason, splitMaintenanceNotes } from '../base/lib/index.ts';
 import type { HealthCheck } from '../base/model/index.ts';
 
 interface Maintenance {
@@ -8,16 +8,21 @@ interface Maintenance {
   readonly reason: string;
   /** The wall-clock time at which a drain began, in ms. */
   readonly sinceMs?: number;
+  /** Set if a service in maintenance mode stays out of DNS when that ends, because its container is drained. */
+  readonly isAlsoDrained?: true;
 }
 
 /** Returns the kind and reason of the maintenance that a check represents, or undefined for an ordinary check. */
 export function maintenanceOf({ CheckID, Notes }: Pick<HealthCheck, 'CheckID' | 'Notes'>): Maintenance | undefined {
-  const reason = isDefaultMaintenanceReason(Notes) ? '' : Notes;
-  if (CheckID === '_node_maintenance') return { kind: 'node', reason };
+  if (CheckID === '_node_maintenance') return { kind: 'node', reason: givenReason(Notes) };
   if (!CheckID.startsWith('_service_maintenance:')) return undefined;
   const drain = parseDrainReason(Notes);
-  return drain === undefined ? { kind: 'service', reason } : { kind: 'drain', reason: drain.note, sinceMs: drain.atMs };
+  const { maintenance } = splitMaintenanceNotes(Notes);
+  if (maintenance === undefined) return { kind: 'drain', reason: drain!.note, sinceMs: drain!.atMs };
+  return { kind: 'service', reason: givenReason(maintenance), ...(drain && { isAlsoDrained: true }) };
 }
+
+const givenReason = (notes: string): string => (isDefaultMaintenanceReason(notes) ? '' : notes);
 
 /** Returns the drain or maintenance mode of the service itself, and ignores that of its node. */
 export function serviceMaintenanceIn(checks: readonly HealthCheck[]): Maintenance | undefined {

@@ -117,8 +117,8 @@ export function createLocalBackend(
     async deregister(serviceId: string) {
       await registry.deregisterService(serviceId, 'registrator').catch(rethrowWithStatus);
     },
-    async endMaintenance({ id, token = defaultToken }) {
-      await registry.setServiceMaintenance(id, false, '', token).catch(rethrowWithStatus);
+    async endDrain({ id, token = defaultToken }, reason) {
+      await registry.setServiceMaintenance(id, false, reason, token).catch(rethrowWithStatus);
     },
     async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
       await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(rethrowWithStatus);

@@ -107,8 +107,12 @@ export interface RegistrationBackend {
    */
   instancesOf?(definition: ServiceDefinition, signal?: AbortSignal): Promise<readonly CatalogInstance[]>;
   deregister(serviceId: string, signal?: AbortSignal): Promise<void>;
-  /** Disables a service's maintenance mode. A backend without that mode omits the method. */
-  endMaintenance?(definition: ServiceDefinition & { readonly id: string }, signal?: AbortSignal): Promise<void>;
+  /** Ends the drain that has this reason. A backend without maintenance mode omits the method. */
+  endDrain?(
+    definition: ServiceDefinition & { readonly id: string },
+    reason: string,
+    signal?: AbortSignal,
+  ): Promise<void>;
   /**
    * Sets the status of a TTL check that the registrator updates, such as the check that reports a container's
    * HEALTHCHECK result or its exit code.

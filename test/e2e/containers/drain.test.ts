@@ -190,6 +190,22 @@ describe('portolan drain', () => {
     expect((await host.checks())[`_service_maintenance:${id}`]?.Notes).toBe('disk');
   });
 
+  test('maint -disable leaves a drained container out of DNS', async () => {
+    const id = await run('overlap');
+    await cli('maint', '-enable', `-service=${id}`);
+    await cli('drain', '-wait=0s', 'overlap');
+    // The second command finds only the drain.
+    for (const _ of ['first', 'second']) {
+      expect(await cli('maint', '-disable', `-service=${id}`)).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('stays drained'),
+      });
+      expect(await passingIds('overlap')).toEqual([]);
+    }
+    await cli('drain', '-undo', 'overlap');
+    await waitForPassing('overlap', [id]);
+  });
+
   test('an unknown container, a misplaced option or an insufficient token drains nothing', async () => {
     const id = await run('kept');
     const Rules = 'service "kept" { policy = "deny" }';

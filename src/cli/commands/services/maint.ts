@@ -4,7 +4,7 @@ import { attempt, CliError, command } from '../../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../../shared-flags.ts';
 import { writeJson } from '../../json-output.ts';
 import { findContainerServices, listAgentServices } from '../../shared/services/container-service-lookup.ts';
-import { enableMaintenance, listAgentChecks, setMaintenance } from '../../shared/services/maintenance.ts';
+import { disableMaintenance, enableMaintenance, listAgentChecks } from '../../shared/services/maintenance.ts';
 import { byBytes } from '../../text-formatting.ts';
 
 export const maint = command({
@@ -17,7 +17,7 @@ export const maint = command({
     ...clientFlags,
     ...formatFlag,
     enable: { kind: 'bool', help: 'Enable maintenance mode.' },
-    disable: { kind: 'bool', help: 'Disable maintenance mode.' },
+    disable: { kind: 'bool', help: 'Disable maintenance mode. A drain stays in effect.' },
     reason: { kind: 'string', value: 'TEXT', help: 'Reason for the maintenance. Requires -enable.' },
     service: {
       kind: 'string',
@@ -62,8 +62,10 @@ export const maint = command({
       }
     } else {
       const apply = async (id: string): Promise<void> => {
-        await (enable ? enableMaintenance(agent, id, reason) : setMaintenance(agent, id, undefined));
+        if (enable) await enableMaintenance(agent, id, reason);
+        const staysDrained = !enable && (await disableMaintenance(agent, id));
         out(`Service maintenance is now ${state} for ${JSON.stringify(id)}`);
+        if (staysDrained) warn(`${JSON.stringify(id)} stays drained; end that with "portolan drain -undo CONTAINER"`);
       };
       const applyByName = async (error: unknown): Promise<void> => {
         // An unknown service ID is also recognized by the error text, because with ACLs enabled the status is not 404.

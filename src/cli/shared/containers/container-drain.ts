@@ -1,7 +1,7 @@
 /** The steps of `portolan drain` for a set of containers on one agent. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { drainReason, isDrainReason, isObsoleteDrain } from '../../../base/lib/index.ts';
+import { drainReason, obsoleteDrainIn, splitMaintenanceNotes } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { catalogInstanceOf, reportsInferredState } from '../../../host/registrator/index.ts';
 import { count, portWaitIn } from '../../../views/index.ts';
@@ -14,7 +14,13 @@ import {
   listAgentServices,
   readOpenConnections,
 } from '../services/container-service-lookup.ts';
-import { listAgentChecks, maintenanceReasonOf, setMaintenance } from '../services/maintenance.ts';
+import {
+  type AgentChecks,
+  endDrain,
+  listAgentChecks,
+  maintenanceReasonOf,
+  setMaintenance,
+} from '../services/maintenance.ts';
 import {
   countInstances,
   type HealthEntry,
@@ -34,11 +40,13 @@ interface ContainerDrainDeps {
   readonly out: (line: string) => void;
 }
 
+const describeError = (id: string): string => `Error changing the maintenance mode of ${printable(id)}`;
+
 export class ContainerDrain {
   readonly #deps: ContainerDrainDeps;
   readonly #containers: readonly ContainerServices[];
   readonly #services: readonly NodeService[];
-  /** The IDs of the services that were not in maintenance mode before {@link start}. */
+  /** The IDs of the services that were not drained before {@link start}. */
   readonly #changedIds: string[] = [];
 
   constructor(deps: ContainerDrainDeps, containers: readonly ContainerServices[]) {
@@ -56,8 +64,8 @@ export class ContainerDrain {
       // container's last start time.
       const reason = drainReason(Math.max(clock.wallMs(), Date.parse(startedAt) || 0), note);
       for (const { ID } of services) {
-        await this.#setMaintenance(ID, reason);
-        if (maintenanceReasonOf(checks, ID) === undefined) this.#changedIds.push(ID);
+        await attempt(describeError(ID), setMaintenance(agent, ID, reason));
+        if (splitMaintenanceNotes(maintenanceReasonOf(checks, ID)).drain === undefined) this.#changedIds.push(ID);
         out(`Draining ${printable(ID)}`);
       }
     }
@@ -65,7 +73,8 @@ export class ContainerDrain {
 
   /** Reverses {@link start}. */
   async rollBack(): Promise<void> {
-    for (const id of this.#changedIds) await this.#setMaintenance(id, undefined);
+    const checks = await attempt('Error getting checks', listAgentChecks(this.#deps.agent));
+    for (const id of this.#changedIds) await this.#endDrain(checks, id);
   }
 
   /**
@@ -81,7 +90,8 @@ export class ContainerDrain {
         .map((each) => [each.ServiceID, each]),
     );
     for (const { ID } of this.#services) {
-      const [reason, state] = [maintenanceReasonOf(checks, ID), inferred.get(ID)];
+      const { maintenance, drain } = splitMaintenanceNotes(maintenanceReasonOf(checks, ID));
+      const state = inferred.get(ID);
       if (state !== undefined) {
         await attempt(
           `Error clearing the state of ${printable(ID)}`,
@@ -89,12 +99,11 @@ export class ContainerDrain {
         );
         out(`${printable(ID)}: cleared the state "${printable(state.Output.split(';', 1)[0]!)}"`);
       }
-      if (reason === undefined) {
-        if (state === undefined) out(`${printable(ID)} is not drained`);
-      } else if (isDrainReason(reason)) {
-        await this.#setMaintenance(ID, undefined);
-        out(`${printable(ID)} is no longer drained`);
-      } else out(`${printable(ID)} stays in maintenance mode; end it with "portolan maint -disable"`);
+      await this.#endDrain(checks, ID);
+      if (maintenance !== undefined)
+        out(`${printable(ID)} stays in maintenance mode; end it with "portolan maint -disable"`);
+      else if (drain !== undefined) out(`${printable(ID)} is no longer drained`);
+      else if (state === undefined) out(`${printable(ID)} is not drained`);
     }
   }
 
@@ -173,7 +182,11 @@ export class ContainerDrain {
       const now = await findContainerServices(agent, id, listed, signal);
       const isDrained = ({ ID }: NodeService): boolean => {
         const reason = maintenanceReasonOf(checks, ID);
-        return reason !== undefined && !isObsoleteDrain(reason, now?.startedAt ?? '');
+        return (
+          reason !== undefined &&
+          (splitMaintenanceNotes(reason).maintenance !== undefined ||
+            obsoleteDrainIn(reason, now?.startedAt ?? '') === undefined)
+        );
       };
       // A running container without services may be registered again at any moment.
       if (now?.isStopped === true || (now !== undefined && now.services.length > 0 && now.services.every(isDrained)))
@@ -200,10 +213,7 @@ export class ContainerDrain {
     return instances;
   }
 
-  async #setMaintenance(id: string, reason: string | undefined): Promise<void> {
-    await attempt(
-      `Error changing the maintenance mode of ${printable(id)}`,
-      setMaintenance(this.#deps.agent, id, reason),
-    );
+  async #endDrain(checks: AgentChecks, id: string): Promise<void> {
+    await attempt(describeError(id), endDrain(this.#deps.agent, checks, id));
   }
 }

@@ -4,8 +4,13 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { drainReason } from '../../../base/lib/index.ts';
-import type { CheckServiceNode, HealthCheck, NodeService } from '../../../base/model/index.ts';
+import { drainReason, splitMaintenanceNotes } from '../../../base/lib/index.ts';
+import {
+  type CheckServiceNode,
+  type HealthCheck,
+  type NodeService,
+  serviceMaintenanceCheckPrefix,
+} from '../../../base/model/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { Denied } from '../../components/data-states.tsx';
 import { announce } from '../../components/live-region.tsx';
@@ -15,20 +20,18 @@ import { useLive } from '../../data/live-query.ts';
 import { useCanWrite } from '../../data/permissions.ts';
 import { containerIdOf } from '../catalog/instance-accessors.ts';
 import { drainHelp, maintenanceHelp, ReasonField } from './reason-field.tsx';
-import { serviceMaintenanceIn } from '../../../views/index.ts';
+import { formatList, serviceMaintenanceIn } from '../../../views/index.ts';
 
-/** @param notes The reason, or undefined to end the maintenance mode. */
-async function setMaintenance(id: string, notes: string | undefined): Promise<void> {
-  const query = new URLSearchParams(notes === undefined ? { enable: 'false' } : { enable: 'true', reason: notes });
+async function setMaintenance(id: string, enable: boolean, reason = ''): Promise<void> {
+  const query = new URLSearchParams({ enable: String(enable), reason });
   await apiRequest(`/v1/agent/service/maintenance/${encodeURIComponent(id)}?${query}`, { method: 'PUT' });
 }
 
-/** Returns the IDs of all services of the same container, starting with the given service. */
-async function containerServiceIds(service: NodeService): Promise<readonly string[]> {
-  const all = JSON.parse((await apiRequest('/v1/agent/services')).text) as Readonly<Record<string, NodeService>>;
+/** Returns all services of the same container, starting with the given service. */
+function servicesOfContainer(service: NodeService, all: Readonly<Record<string, NodeService>>): readonly NodeService[] {
   const container = containerIdOf(service);
-  const siblings = Object.values(all).filter((each) => container !== undefined && containerIdOf(each) === container);
-  return [...new Set([service.ID, ...siblings.map(({ ID }) => ID)])];
+  const isSibling = (each: NodeService): boolean => each.ID !== service.ID && containerIdOf(each) === container;
+  return [service, ...(container === undefined ? [] : Object.values(all).filter(isSibling))];
 }
 
 /** @param props.startedAt The start time of the instance's container, or "". */
@@ -44,11 +47,18 @@ export function LocalMaintenance(props: {
   // The maintenance state is read from the agent, which is authoritative. The catalog lags behind it if the servers are
   // unavailable.
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
+  const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
   useEffect(checks.refetch, [catalogChecks]);
-  if (checks.data === undefined) return null;
-  const localChecks = Object.values(checks.data);
-  const maintenanceOf = (id: string) => serviceMaintenanceIn(localChecks.filter(({ ServiceID }) => ServiceID === id));
-  const current = maintenanceOf(service.ID);
+  useEffect(services.refetch, [catalogChecks]);
+  if (checks.data === undefined || services.data === undefined) return null;
+  const localChecks = checks.data;
+  const drainOf = ({ ID }: NodeService): string | undefined =>
+    splitMaintenanceNotes(localChecks[serviceMaintenanceCheckPrefix + ID]?.Notes).drain;
+  const current = serviceMaintenanceIn(Object.values(localChecks).filter(({ ServiceID }) => ServiceID === service.ID));
+  const isInMaintenance = current?.kind === 'service';
+  const ofContainer = servicesOfContainer(service, services.data);
+  const undrained = ofContainer.filter((each) => drainOf(each) === undefined);
+  const hasDrain = undrained.length < ofContainer.length;
 
   const run = (change: () => Promise<void>, result: string): void =>
     action.run(async () => {
@@ -63,57 +73,60 @@ export function LocalMaintenance(props: {
     // The agent ends a drain if the container started after the drain's timestamp. A browser clock that is behind could
     // thus end the drain at once. To prevent that, the timestamp is never earlier than the container's start time.
     const notes = drainReason(Math.max(Date.now(), Date.parse(props.startedAt) || 0), reason.trim());
-    for (const id of await containerServiceIds(service)) await setMaintenance(id, notes);
+    for (const { ID } of ofContainer) await setMaintenance(ID, true, notes);
   };
-  const end = async (): Promise<void> => {
-    const ids = current?.kind === 'drain' ? await containerServiceIds(service) : [service.ID];
-    // The displayed instance leaves maintenance last. If the request for another service fails, the button therefore
-    // stays visible and the user can retry.
-    for (const id of [...ids].reverse())
-      if (maintenanceOf(id)?.kind === current?.kind) await setMaintenance(id, undefined);
+  const endDrain = async (): Promise<void> => {
+    for (const each of ofContainer)
+      if (drainOf(each) !== undefined) await setMaintenance(each.ID, false, drainOf(each));
   };
+  const button = (label: string, change: () => Promise<void>, result: string, help?: string): JSX.Element => (
+    <div key={label}>
+      <button
+        type="button"
+        class={label === 'Start maintenance' ? 'button quiet' : 'button'}
+        onClick={() => run(change, result)}
+      >
+        {label}
+      </button>
+      {help !== undefined && <p class="muted">{help}</p>}
+    </div>
+  );
 
   const controls = (): JSX.Element => {
     if (!canWrite) {
       const needs = [{ resource: 'service', access: 'write', name: service.Service }] as const;
       return <Denied what="change the maintenance mode" needs={needs} />;
     }
-    if (current !== undefined) {
-      return (
-        <div key="end">
-          <button type="button" class="button" onClick={() => run(end, 'The instance is back in service.')}>
-            {current.kind === 'drain' ? 'End drain' : 'End maintenance'}
-          </button>
-        </div>
-      );
-    }
-    const enable = (): Promise<void> => setMaintenance(service.ID, reason.trim());
+    const canDrain = containerIdOf(service) !== undefined && undrained.length > 0;
+    const enable = (): Promise<void> => setMaintenance(service.ID, true, reason.trim());
+    const disable = (): Promise<void> => setMaintenance(service.ID, false);
     return (
       <>
-        <ReasonField value={reason} onChange={setReason} />
-        {containerIdOf(service) !== undefined && (
-          <div>
-            <button type="button" class="button" onClick={() => run(drain, 'The container is drained.')}>
-              Drain container
-            </button>
-            <p class="muted">{drainHelp}</p>
-          </div>
-        )}
-        <div>
-          <button type="button" class="button quiet" onClick={() => run(enable, 'Maintenance mode is enabled.')}>
-            Start maintenance
-          </button>
-          <p class="muted">{maintenanceHelp}</p>
-        </div>
+        {isInMaintenance && button('End maintenance', disable, 'Maintenance mode has ended.')}
+        {hasDrain && button('End drain', endDrain, 'The drain has ended.')}
+        {(canDrain || current === undefined) && <ReasonField value={reason} onChange={setReason} />}
+        {canDrain && button('Drain container', drain, 'The container is drained.', drainHelp)}
+        {current === undefined && button('Start maintenance', enable, 'Maintenance mode is enabled.', maintenanceHelp)}
       </>
     );
   };
+  const givenReason = current !== undefined && current.reason !== '' && `Reason: ${current.reason}`;
   return (
     <div ref={form} class="actions" tabIndex={-1}>
-      {current !== undefined && (
+      {isInMaintenance && (
         <p>
-          <b>{current.kind === 'drain' ? 'The container is drained.' : 'This instance is in maintenance mode.'}</b>{' '}
-          {current.reason !== '' && `Reason: ${current.reason}`}
+          <b>This instance is in maintenance mode.</b> {givenReason}
+        </p>
+      )}
+      {hasDrain && undrained.length === 0 && (
+        <p>
+          <b>The container is drained.</b> {!isInMaintenance && givenReason}
+        </p>
+      )}
+      {hasDrain && undrained.length > 0 && (
+        <p>
+          <b class="warn">The container is only partly drained.</b> The drain does not cover{' '}
+          {formatList(undrained.map(({ Service }) => Service))}.
         </p>
       )}
       {controls()}

@@ -31,7 +31,12 @@ export function RemoteMaintenance(props: { readonly instance: CheckServiceNode }
     <>
       <p>
         Only the agent on <b>{node.Node}</b> can change this instance. Run{' '}
-        {current === undefined && container ? 'one of these commands' : 'this command'} on that host ({node.Address}).
+        {current?.isAlsoDrained
+          ? 'these commands'
+          : current === undefined && container
+            ? 'one of these commands'
+            : 'this command'}{' '}
+        on that host ({node.Address}).
       </p>
       {current === undefined ? (
         <>
@@ -44,6 +49,12 @@ export function RemoteMaintenance(props: { readonly instance: CheckServiceNode }
       ) : (
         command(commandLine(maint, { '-disable': true, '-service': service.ID }), 'This ends the maintenance mode.')
       )}
+      {current?.isAlsoDrained &&
+        container !== undefined &&
+        command(
+          commandLine('portolan drain', { '-undo': true }, [container]),
+          'The container is also drained. This ends the drain.',
+        )}
       {!isConsul && (
         <>
           <CliSetup node={node.Node} />

@@ -15,9 +15,9 @@ function setUp() {
       Object.fromEntries(
         [...reasons].map(([id, Notes]) => [serviceMaintenanceCheckPrefix + id, { CheckID: '', Output: '', Notes }]),
       ),
-    ok: async (_: string, path: string, { query }: { query: { reason?: string } }) => {
+    ok: async (_: string, path: string, { query }: { query: { enable: string; reason: string } }) => {
       const id = path.split('/').at(-1)!;
-      if (query.reason === undefined) reasons.delete(id);
+      if (query.enable === 'false') reasons.delete(id);
       else if (!reasons.has(id)) reasons.set(id, query.reason);
     },
   };

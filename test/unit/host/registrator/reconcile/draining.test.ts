@@ -134,6 +134,25 @@ describe('"portolan drain"', () => {
     expect(await isDrained(host)).toBe(false);
   });
 
+  test.each(['before', 'after'])('outlasts a maintenance mode that began %s it', async (when) => {
+    const { host } = await twoInstances();
+    const reasons = ['disk', drainReason(host.clock.wallMs())];
+    for (const reason of when === 'before' ? reasons : reasons.toReversed())
+      await host.registry.setServiceMaintenance('web-8001', true, reason, '');
+    await host.registry.setServiceMaintenance('web-8001', false, '', '');
+    expect(await isDrained(host)).toBe(true);
+    expect(host.state.checkRecords.get('_service_maintenance:web-8001')?.Notes).toBe(reasons[1]);
+  });
+
+  test('ends at a restart of the container, without the maintenance mode beside it', async () => {
+    const { host, id } = await drained();
+    await host.registry.setServiceMaintenance('web-8001', true, 'disk', '');
+    await host.restartRegistrator(() => host.engine.restart(id));
+    expect(await isDrained(host)).toBe(true);
+    await host.registry.setServiceMaintenance('web-8001', false, '', '');
+    expect(await isDrained(host)).toBe(false);
+  });
+
   test('differs from other maintenance, which a restart of the container does not end', async () => {
     const { host, id } = await drained((nowMs) => drainReason(nowMs).replace('Drained', 'Planned'));
     await host.restartRegistrator(() => host.engine.restart(id));
