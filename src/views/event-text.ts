@@ -17,6 +17,9 @@ export function describeEvent(event: TimelineEvent): string {
       return event.isReload === true ? 'received a signal' : 'received a stop signal';
     case 'ended':
       return describeExit(event);
+    case 'paused':
+    case 'resumed':
+      return `was ${event.kind}`;
     case 'registered':
       return 'was registered';
     case 'moved':
@@ -24,7 +27,7 @@ export function describeEvent(event: TimelineEvent): string {
     case 'gone':
       return 'was deregistered';
     case 'turned':
-      return `changed from ${event.from} to ${event.to}`;
+      return event.from === event.to ? 'failed its first check' : `changed from ${event.from} to ${event.to}`;
     case 'check-set':
       return `got the check "${event.check}", which is ${event.to}`;
     case 'check-removed':

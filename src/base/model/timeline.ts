@@ -7,16 +7,22 @@
  */
 export type ExitCause = 'crashed' | 'out-of-memory' | 'killed' | 'stopped' | 'finished';
 
+export const isFailedExit = (cause: string | undefined): cause is 'crashed' | 'out-of-memory' | 'killed' =>
+  cause === 'crashed' || cause === 'out-of-memory' || cause === 'killed';
+
 type TimelineKind =
   /** These kinds report that a container started, was asked to stop, or exited. */
   | 'started'
   | 'stopping'
   | 'ended'
+  /** A container was paused or resumed. Only `?pauses` lists these. */
+  | 'paused'
+  | 'resumed'
   /** These kinds report that a service was registered, changed its name, address or port, or was deregistered. */
   | 'registered'
   | 'moved'
   | 'gone'
-  /** A check changed its status. */
+  /** A check changed its status, or got its first result. */
   | 'turned'
   /** A check was added to an existing service or to the node, replaced with another status, or removed. Only `?checks` lists these. */
   | 'check-set'
@@ -41,6 +47,8 @@ export interface TimelineEvent {
   readonly exitCode?: number;
   /** Why the container has exited. */
   readonly cause?: ExitCause;
+  /** Set for a failed exit that this process has not seen. It can be older than the events before it. */
+  readonly isRecovered?: true;
   /** Set for an exit in a restart loop: the time of the loop's first exit, and the number of its exits so far. */
   readonly restartLoop?: { readonly since: number; readonly exits: number };
   /** Set for `stopping` if the signal does not ask the container to stop, as with SIGHUP. */
@@ -54,4 +62,17 @@ export interface TimelineEvent {
   readonly to?: string;
   readonly output?: string;
   readonly previousOutput?: string;
+  /** Set if the check has no result in its new state, or had none in its old one. */
+  readonly hasResult?: false;
+  readonly hadResult?: false;
+  /** Set for the check that reports the container's state. */
+  readonly isStateCheck?: true;
+  /** Set for `check-set` if the check was registered with its service. */
+  readonly isInitial?: true;
+  /** Set for `check-set` and `check-removed` if they have changed the status of the service. */
+  readonly changesStatus?: true;
 }
+
+/** Returns whether a check was added, replaced or removed. */
+export const isCheckEvent = ({ kind }: Pick<TimelineEvent, 'kind'>): boolean =>
+  kind === 'check-set' || kind === 'check-removed';
