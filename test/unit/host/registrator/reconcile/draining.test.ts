@@ -149,8 +149,7 @@ describe('"portolan drain"', () => {
     await host.registry.setServiceMaintenance('web-8001', true, 'disk', '');
     await host.restartRegistrator(() => host.engine.restart(id));
     expect(await isDrained(host)).toBe(true);
-    await host.registry.setServiceMaintenance('web-8001', false, '', '');
-    expect(await isDrained(host)).toBe(false);
+    expect(host.state.checkRecords.get('_service_maintenance:web-8001')?.Notes).toBe('disk');
   });
 
   test('differs from other maintenance, which a restart of the container does not end', async () => {
