@@ -16,6 +16,8 @@ export async function buildUi(root) {
     outdir: 'dist/ui/assets',
     entryNames: '[name]-[hash]',
     bundle: true,
+    // The index of a shared folder also exports modules that need Node.js. Tree shaking removes those that are unused.
+    external: ['node:*'],
     format: 'esm',
     tsconfigRaw,
     target: ['chrome109', 'firefox115', 'safari16'],
@@ -24,6 +26,10 @@ export async function buildUi(root) {
     legalComments: 'none',
     logLevel: 'warning',
   });
+  const [needed] = Object.values(metafile.outputs).flatMap(({ imports }) =>
+    imports.filter(({ path }) => path.startsWith('node:')),
+  );
+  if (needed !== undefined) throw new Error(`The web UI uses code that imports ${needed.path}`);
   const asset = (extension) => basename(Object.keys(metafile.outputs).find((path) => path.endsWith(extension)));
   const html = await readFile(new URL('src/ui/index.html', root), 'utf8');
   await writeFile(
