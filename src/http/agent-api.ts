@@ -13,6 +13,7 @@ import type {
   HealthCheck,
   Member,
   NodeService,
+  ReportedCheck,
   ServiceDefinition,
   TimelineEvent,
   UserEvent,
@@ -125,6 +126,7 @@ export interface RegistratorApi {
     update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]>;
     withVerdicts(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[];
   };
+  readonly checks?: { readonly detailChanges: Indexed; reportedChecks(): readonly ReportedCheck[] };
   /** Undefined unless `registrator.expose_logs` is set. */
   readonly logs?: ContainerLogsApi | undefined;
 }

@@ -1,5 +1,5 @@
 /** Finds the line that states the cause of a failure in a program's output. The rules apply to all programs. */
-import { cutEndPattern, cutStartPattern, findTimeoutNote } from '../base/lib/index.ts';
+import { cutEndPattern, cutStartPattern, findTimeoutNote, shortenMiddle } from '../base/lib/index.ts';
 
 /** The maximum length of a line that is examined, in characters. It bounds the time of the patterns. */
 const lineLengthMax = 1000;
@@ -35,15 +35,6 @@ const caretLine = /^\s*[~^]+\s*$/;
 
 /** The size from which Docker cuts the output of a HEALTHCHECK is 4,096 bytes. Redaction can shorten it a little. */
 const cutLengthMin = 3000;
-
-/** Shortens a text in the middle. Most of what remains is its end, where a message has its cause. */
-export function shortenMiddle(text: string, lengthMax: number): string {
-  if (text.length <= lengthMax) return text;
-  const startLength = Math.floor(lengthMax / 3);
-  const start = text.slice(0, startLength).replace(/\p{Cs}$/u, '');
-  const end = text.slice(text.length - (lengthMax - startLength - 1)).replace(/^\p{Cs}/u, '');
-  return `${start}…${end}`;
-}
 
 export const namesSystemError = (line: string): boolean => systemErrors.test(line) || errorCodes.test(line);
 

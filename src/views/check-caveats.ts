@@ -1,19 +1,15 @@
 /** Describes the checks that keep an instance in DNS without evidence from its service. */
-import { caveatOf } from '../base/lib/index.ts';
-import type { HealthCheck } from '../base/model/index.ts';
+import type { DetailedCheck } from '../base/model/index.ts';
 import { formatTime } from './format.ts';
 
-type Checks = readonly Pick<HealthCheck, 'Status' | 'Output'>[];
+type Checks = readonly Pick<DetailedCheck, 'Status' | 'caveat'>[];
 
 export const networkCheckAdvice = 'A network check, such as SERVICE_CHECK_HTTP, would notice a failure meanwhile.';
 
 /** Returns since when Docker has given no result for one of the checks, in wall-clock ms. A failed instance has no such time. */
 export function unverifiedSinceMs(checks: Checks): number | undefined {
   if (checks.some(({ Status }) => Status === 'critical')) return undefined;
-  const times = checks.flatMap(({ Output }) => {
-    const caveat = caveatOf(Output);
-    return caveat?.kind === 'unverified' ? caveat.sinceMs : [];
-  });
+  const times = checks.flatMap(({ caveat }) => (caveat?.kind === 'unverified' ? caveat.sinceMs : []));
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
@@ -23,6 +19,6 @@ export function describeUnverified(sinceMs: number, nowMs: number): string {
 
 /** Returns a note of a few words if one of the checks may reach only the proxy of a published port, and "" otherwise. */
 export function proxyNote(checks: Checks): string {
-  const mayReachProxy = checks.some(({ Output }) => caveatOf(Output)?.kind === 'proxy');
+  const mayReachProxy = checks.some(({ caveat }) => caveat?.kind === 'proxy');
   return mayReachProxy ? "the check may reach only Docker's proxy" : '';
 }

@@ -1,18 +1,18 @@
 /** Describes a health check in a few words. */
 import {
+  awaitsResult,
   checkAdviceIn,
   findTimeoutNote,
   httpBodyIn,
   httpRequestIn,
   httpStatusIn,
   isHttpResponseOutput,
-  isOutputOfStart,
   isTcpSuccessOutput,
+  shortenMiddle,
   splitHttpOutput,
-  withoutStartingNote,
 } from '../base/lib/index.ts';
-import type { HealthCheck } from '../base/model/index.ts';
-import { findCauseLine, listMessages, shortenMiddle } from './cause-line.ts';
+import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
+import { findCauseLine, listMessages } from './cause-line.ts';
 
 /** The maximum length of a command's line in a list, and of the output in a finding, in characters. */
 const summaryLengthMax = 240;
@@ -31,22 +31,20 @@ export function checkTypeName({ CheckID, Type }: Pick<HealthCheck, 'CheckID' | '
   return Type === 'ttl' && managedId.test(CheckID) ? '' : Type;
 }
 
-type DescribedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'> & Partial<Pick<HealthCheck, 'Status'>>;
+type DescribedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'> &
+  Partial<Pick<DetailedCheck, 'Status' | 'hasResult' | 'isStarting'>>;
 
 const isMirroredHealth = (check: DescribedCheck): boolean =>
   checkTypeName(check) === '' && check.CheckID.endsWith(':health');
 
 /** Returns whether the check mirrors a HEALTHCHECK whose status in Docker is `starting`. */
-export const reportsStart = (check: DescribedCheck): boolean =>
-  isMirroredHealth(check) && isOutputOfStart(check.Output);
+export const reportsStart = (check: DescribedCheck): boolean => check.isStarting === true;
 
 export const runsCommand = ({ Type }: Pick<HealthCheck, 'Type'>): boolean => Type === 'docker' || Type === 'script';
 
 /** Returns what the check's command has printed, or undefined if the check runs no command. */
 function commandOutputOf(check: DescribedCheck): string | undefined {
-  const { Output: output } = check;
-  if (runsCommand(check)) return output;
-  return isMirroredHealth(check) ? withoutStartingNote(output) : undefined;
+  return runsCommand(check) || isMirroredHealth(check) ? check.Output : undefined;
 }
 
 /** Returns the first line or the HTTP status of a check's output, or says what kind of check it is if it has no output. */
@@ -67,9 +65,9 @@ function describeSilentCheck(check: DescribedCheck): string {
 /** Like {@link firstLineOf}, but for a failed command, it returns the line that states the cause. Lists show this line. */
 export function summarizeOutput(check: DescribedCheck): string {
   const { Output: output, Status: status } = check;
-  if (status === 'critical' && output === '') {
-    if (checkTypeName(check) === 'ttl') return 'the TTL check has not been reported as passing';
-    if (runsCommand(check) || networkCheckTypes.has(check.Type)) return 'no output yet';
+  if (status === 'critical' && output === '' && !['', 'maintenance'].includes(checkTypeName(check))) {
+    if (!awaitsResult(check)) return 'no output';
+    return check.Type === 'ttl' ? 'the TTL check has not been reported as passing' : 'no output yet';
   }
   const printed = commandOutputOf(check);
   if (printed === undefined || httpStatusIn(output) !== undefined || isTcpSuccessOutput(output))

@@ -4,9 +4,17 @@
  * come first, then the newest rows. The functions are pure.
  */
 import { type DeployedContainer, withOwnResult } from '../base/lib/index.ts';
-import type { ContainerExit, HealthCheck, HostReport, NodeInfo, NodeService } from '../base/model/index.ts';
+import type {
+  ContainerExit,
+  DetailedCheck,
+  HealthCheck,
+  HostReport,
+  NodeInfo,
+  NodeService,
+} from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
+import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
 import { exitFindings } from './findings/container-findings.ts';
 import { memoryFindings } from './findings/memory-findings.ts';
@@ -39,9 +47,9 @@ export interface HostRow {
   readonly unverified?: string;
   /** Set for a row of {@link rowsWithFailures} whose container has no port to show. */
   readonly failure?: FailingContainer;
-  readonly checks: readonly HealthCheck[];
+  readonly checks: readonly DetailedCheck[];
   /** The checks of the node that are not passing. They apply to every instance. */
-  readonly nodeChecks: readonly HealthCheck[];
+  readonly nodeChecks: readonly DetailedCheck[];
   /** The health of the instance, which includes the checks of its node. */
   readonly health: DisplayedHealth;
   /** The same as `health.state`. */
@@ -265,7 +273,7 @@ export function reportedHostView(
     containers,
     deployed: report?.deployed,
     services,
-    checks: node.Checks ?? [],
+    checks: withCheckDetails(node.Checks ?? [], report?.checks),
     events,
     nodeAddress: node.Address,
   });

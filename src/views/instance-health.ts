@@ -1,6 +1,6 @@
 /** Derives the displayed health of an instance from its checks. */
-import { portWaitOf } from '../base/lib/index.ts';
-import type { HealthCheck } from '../base/model/index.ts';
+import { awaitsResult, portWaitOf } from '../base/lib/index.ts';
+import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
 import { checkTypeName, reportsStart, runsCommand, summarizeOutput } from './check-text.ts';
 import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
 import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
@@ -37,27 +37,22 @@ export const serverServiceId = 'consul';
 /** Returns whether this is the check that the servers maintain for each agent. */
 export const isAgentCheck = ({ CheckID }: HealthCheck): boolean => CheckID === 'serfHealth';
 
-/**
- * Returns whether a check looks like a new one, which is critical and has no output until its first result. A failed
- * check looks the same with `discard_check_output`, and after a silent command on Consul.
- */
-export const hasNoResult = (status: string | undefined, output: string | undefined): boolean =>
-  status === 'critical' && output === '';
-
-/** Returns whether a check is critical and has a result. The wait for a port has its result in its name. */
-export const hasFailed = (check: HealthCheck): boolean =>
-  check.Status === 'critical' && (check.Output !== '' || portWaitOf(check) !== undefined);
+/** Returns whether a check is critical, and not known to lack a result. The wait for a port has its result in its name. */
+export const hasFailed = (check: DetailedCheck): boolean =>
+  check.Status === 'critical' && (!awaitsResult(check) || portWaitOf(check) !== undefined);
 
 export const isNodeDown = (checks: readonly HealthCheck[]): boolean =>
   checks.some((check) => isAgentCheck(check) && check.Status === 'critical');
 
 /** Sorts by severity, with the checks of the service before those of its node, and causes before their effects. */
-export function sortChecks(checks: readonly HealthCheck[]): readonly HealthCheck[] {
+export function sortChecks(checks: readonly DetailedCheck[]): readonly DetailedCheck[] {
   const isNodeCheck = ({ ServiceID }: HealthCheck): number => Number(ServiceID === '');
   const isWaiting = portWaitIn(checks) !== undefined;
-  // Any other failure can be the reason why the port is closed.
+  // Any other failure can be the reason why the port is closed, but one without output explains nothing.
   const effectRank = (check: HealthCheck): number =>
-    isWaiting && followsPortWait(check) ? 2 : Number(portWaitOf(check) !== undefined);
+    isWaiting && portWaitOf(check) === undefined && (followsPortWait(check) || check.Output === '')
+      ? 2
+      : Number(portWaitOf(check) !== undefined);
   return [...checks].sort(
     (a, b) =>
       bySeverity(stateOf(a.Status), stateOf(b.Status)) ||

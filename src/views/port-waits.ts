@@ -1,6 +1,6 @@
 /** Interprets the critical check that keeps a service out of DNS until its port listens. */
-import { isDowngraded, portWaitNamed, portWaitOf, type PortWaitState } from '../base/lib/index.ts';
-import type { HealthCheck } from '../base/model/index.ts';
+import { awaitsResult, isDowngraded, portWaitNamed, portWaitOf, type PortWaitState } from '../base/lib/index.ts';
+import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
 import { runsCommand } from './check-text.ts';
 
 /** @param checks The checks of one instance. */
@@ -9,8 +9,8 @@ export function portWaitIn(checks: readonly HealthCheck[]): PortWaitState | unde
 }
 
 /** Returns whether a check of a waiting service is critical only because of that wait. A command does not run meanwhile. */
-export const followsPortWait = (check: HealthCheck): boolean =>
-  check.Status === 'critical' && (check.Type === 'alias' || (runsCommand(check) && check.Output === ''));
+export const followsPortWait = (check: DetailedCheck): boolean =>
+  check.Status === 'critical' && (check.Type === 'alias' || (runsCommand(check) && awaitsResult(check)));
 
 /**
  * Omits the checks that do not pass only because a port is unused, which is no failure. A command stays, because it

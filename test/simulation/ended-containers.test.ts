@@ -1,6 +1,5 @@
 // Tests that the services of containers that have ended are not healthy in the catalog, across restarts of the agent.
 import { afterEach, describe, expect, test } from 'vitest';
-import { caveatOf } from '../../src/base/lib/index.ts';
 import { routedByFabio } from '../helpers/fabio-rule.ts';
 import { RestartingHost } from './support/restarting-host.ts';
 
@@ -138,7 +137,7 @@ test('a restored HEALTHCHECK is unverified in the catalog until Docker returns',
   await host.startAgent();
   const caveats = async () => {
     expect(await host.healthyNames()).toEqual(['checked']);
-    return host.store.nodeChecks('host').result.flatMap(({ Output }) => caveatOf(Output)?.kind ?? []);
+    return host.store.nodeChecks('host').result.flatMap(({ Output }) => /unverified/.exec(Output) ?? []);
   };
   expect(await caveats()).toEqual([]);
   await host.restartAgent(() => host.engine.down());

@@ -49,6 +49,7 @@ export function assembleAgentApi(
       lists,
       exits,
       deployed,
+      checks: state,
       logs: config.registrator.exposeLogs
         ? new ContainerLogReader(clock, registrators, context.engines, exits)
         : undefined,

@@ -24,7 +24,7 @@ export function assembleDeployedContainers(
   return new DeployedContainers({
     list: async () => (await Promise.all(lists.map((list) => list.poll()))).flat(),
     tracked: () => registrators.flatMap((registrator) => registrator.trackedContainers()),
-    checksOf: (serviceId) => [...state.checkIdsOf(serviceId)].flatMap((id) => state.checks.get(id)?.check ?? []),
+    checksOf: (serviceId) => state.detailedChecksOf(serviceId),
     exits,
     endings: new Endings(files, logger),
     processLimits: new ProcessLimits((id) =>

@@ -23,7 +23,7 @@ export function assembleHostReporter(
     readonly registrators: readonly Registrator[];
     readonly lists: readonly ContainerList[];
     readonly timeline: Timeline;
-    readonly state: Pick<LocalState, 'checks'>;
+    readonly state: Pick<LocalState, 'checks' | 'reportedChecks' | 'detailChanges'>;
     readonly exits: ContainerExits;
     readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
@@ -42,6 +42,7 @@ export function assembleHostReporter(
     version: () =>
       JSON.stringify([
         timeline.index,
+        state.detailChanges.index,
         exits.index,
         deployed.index,
         [...registrators, ...lists].map(({ index }) => index),
@@ -57,6 +58,7 @@ export function assembleHostReporter(
         deployed,
         events: timeline.read({ since: 0, container: '', withChecks: true }),
         checks: Array.from(state.checks.values(), ({ check }) => check),
+        checkDetails: state.reportedChecks(),
         problems: problems.current.filter(({ code }) => !problemKinds[code].isListedSeparately),
       }),
     memberCount: () => membership.memberCount,

@@ -4,7 +4,6 @@ import { loadConfig } from '../../base/config/index.ts';
 import type { Logger } from '../../base/interfaces/index.ts';
 import { hostPort } from '../../base/lib/index.ts';
 import type { ServiceDefinition } from '../../base/model/index.ts';
-import { hasNoResult } from '../../views/index.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { Registry } from '../local/registry.ts';
 import { exampleHost, ExampleServer } from './example-server.ts';
@@ -18,7 +17,7 @@ export interface RunningExample {
 }
 
 interface Dependencies {
-  readonly state: Pick<LocalState, 'services' | 'checks' | 'checkIdsOf' | 'onChangeOf'>;
+  readonly state: Pick<LocalState, 'services' | 'detailedChecksOf' | 'onChangeOf'>;
   readonly registry: Pick<Registry, 'registerService'>;
   readonly logger: Logger;
 }
@@ -85,8 +84,8 @@ export class ExampleService {
     const { state } = this.#dependencies;
     return new Promise((resolve) => {
       const resolveIfDone = (): void => {
-        const checks = [...state.checkIdsOf(serviceId)].map((id) => state.checks.get(id)?.check);
-        if (checks.some((check) => hasNoResult(check?.Status, check?.Output))) return;
+        if (state.detailedChecksOf(serviceId).some(({ Status, hasResult }) => Status === 'critical' && !hasResult))
+          return;
         unsubscribe();
         resolve();
       };

@@ -8,7 +8,9 @@ import {
   type HealthCheck,
   type HostReport,
   hostReportBytesMax,
+  isNotableCheck,
   needsAttention,
+  type ReportedCheck,
   type ReportedContainer,
   type TimelineEvent,
 } from '../../base/model/index.ts';
@@ -17,6 +19,7 @@ import { type ContainerExplanation, packDecisions } from '../../host/registrator
 import { lastServiceChanges } from '../../views/index.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import type { ContainerList } from './container-list.ts';
+import { checksThatFit } from './report-checks.ts';
 
 /** The maximum number of problems. The agent lists the most fundamental ones first. */
 const problemsMax = 20;
@@ -26,6 +29,10 @@ const changesMax = 500;
 const stoppedMax = 50;
 /** The part of the report for the state of deployed containers, in bytes. It is enough for about 350. */
 const deployedBytesMax = 96 * 1024;
+/** The part of the report for checks that do not pass, in bytes. The passing ones get what the containers leave. */
+const notableChecksBytesMax = 64 * 1024;
+/** The size of the field for the checks without its items, in bytes. */
+const checksHeaderBytes = 12;
 
 interface ReportSources {
   /** One list for each engine. */
@@ -35,6 +42,7 @@ interface ReportSources {
   readonly events: readonly TimelineEvent[];
   /** The current checks. They are needed only for the events of added and removed checks. */
   readonly checks?: readonly HealthCheck[];
+  readonly checkDetails?: readonly ReportedCheck[];
   readonly problems: readonly AgentProblem[];
 }
 
@@ -44,7 +52,7 @@ export interface PackedReport {
 }
 
 export async function buildReport(sources: ReportSources): Promise<PackedReport> {
-  const { lists, exits, deployed, events, checks = [], problems } = sources;
+  const { lists, exits, deployed, events, checks = [], checkDetails = [], problems } = sources;
   const engines = await Promise.all(lists.map(listContainers));
   const all = engines.flatMap(({ containers }) => containers);
   const isComplete = engines.every(({ error }) => error === undefined);
@@ -63,10 +71,22 @@ export async function buildReport(sources: ReportSources): Promise<PackedReport>
   // Very long names must leave space for the containers.
   if (sizeOf(frame) > hostReportBytesMax / 2) frame = { ...frame, changes: [] };
   const withVerdicts = deployed?.withVerdicts(all) ?? all;
-  const { kept, freeBytes } = containersThatFit(withVerdicts, hostReportBytesMax - sizeOf(frame));
-  const Report = { ...frame, containers: kept.map(withoutDecisions), omittedContainers: all.length - kept.length };
-  const Decisions = packDecisions(kept);
-  return { Report, Decisions: (Decisions?.length ?? 0) > freeBytes ? null : Decisions };
+  const notable = checksThatFit(checkDetails.filter(isNotableCheck), notableChecksBytesMax);
+  const checksBytes = checksHeaderBytes + notableChecksBytesMax - notable.freeBytes;
+  const { kept, freeBytes } = containersThatFit(withVerdicts, hostReportBytesMax - sizeOf(frame) - checksBytes);
+  const packed = packDecisions(kept);
+  const Decisions = (packed?.length ?? 0) > freeBytes ? null : packed;
+  const passing = checksThatFit(
+    checkDetails.filter((check) => !isNotableCheck(check)),
+    freeBytes - (Decisions?.length ?? 0),
+  );
+  const Report = {
+    ...frame,
+    containers: kept.map(withoutDecisions),
+    omittedContainers: all.length - kept.length,
+    ...(checkDetails.length > 0 && { checks: [...notable.kept, ...passing.kept] }),
+  };
+  return { Report, Decisions };
 }
 
 const sizeOf = (report: HostReport): number => encodeShape(hostReport, report).length;

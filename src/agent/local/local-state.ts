@@ -3,11 +3,20 @@
  * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { caveatOf, portWaitOf } from '../../base/lib/index.ts';
+import { ChangeIndex, type Indexed, portWaitOf } from '../../base/lib/index.ts';
 import type { Clock, Random, Timer } from '../../base/interfaces/index.ts';
-import type { CheckDefinition, HealthCheck, NodeService } from '../../base/model/index.ts';
+import type {
+  CheckDefinition,
+  CheckDetails,
+  DetailedCheck,
+  HealthCheck,
+  NodeService,
+  ReportedCheck,
+  ResultDetails,
+} from '../../base/model/index.ts';
 import { OrderedMap } from '../../cluster/state/index.ts';
 import { CaseInsensitiveIds } from './case-insensitive-ids.ts';
+import { detailedCheckOf, reportedCheckOf } from './check-details.ts';
 import { OutputSyncBudget } from './output-sync-budget.ts';
 
 /** The delay before the new output of a failing check is synced, in ms. Changes within it share one write. */
@@ -38,6 +47,7 @@ export interface LocalService {
 
 export interface LocalCheck {
   check: HealthCheck;
+  details: CheckDetails;
   readonly definition: CheckDefinition | undefined;
   readonly token: string;
   readonly origin: Origin;
@@ -66,10 +76,10 @@ export interface Removal {
 /** A change to the local state. It is recorded in the agent's timeline, which is a list of recent events. */
 export type LocalStateEvent =
   | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
-  | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck }
+  | { readonly kind: 'turned'; readonly check: DetailedCheck; readonly before: DetailedCheck }
   /** `before` is undefined for a new check. A check that is replaced by one with the same status has no event. */
-  | { readonly kind: 'check-set'; readonly check: HealthCheck; readonly before: HealthCheck | undefined }
-  | { readonly kind: 'check-removed'; readonly check: HealthCheck }
+  | { readonly kind: 'check-set'; readonly check: DetailedCheck; readonly before: DetailedCheck | undefined }
+  | { readonly kind: 'check-removed'; readonly check: DetailedCheck }
   | { readonly kind: 'maintenance-started' | 'maintenance-ended'; readonly check: HealthCheck };
 
 /**
@@ -89,6 +99,7 @@ export class LocalState {
   /** The service records without their sync state, for the HTTP API. */
   readonly #serviceRecords = new SnapshotMap<NodeService>();
   readonly #checkRecords = new SnapshotMap<HealthCheck>();
+  readonly #detailChanges = new ChangeIndex();
   readonly #checksOfService = new Map<string, Set<string>>();
   readonly #withdrawn = new Set<string>();
   /** The number of services on each port. */
@@ -154,6 +165,26 @@ export class LocalState {
 
   get checkRecords(): OrderedMap<HealthCheck> {
     return this.#checkRecords.snapshot;
+  }
+
+  /** Its index changes with the result of {@link reportedChecks}. */
+  get detailChanges(): Indexed {
+    const changes = this.#detailChanges;
+    return {
+      get index() {
+        return changes.index;
+      },
+      changed: (index, signal) => changes.after(index, signal),
+    };
+  }
+
+  reportedChecks(): readonly ReportedCheck[] {
+    return Array.from(this.#checks.values(), reportedCheckOf);
+  }
+
+  /** Returns the checks of a service, or those of the node for "", with their details and private outputs. */
+  detailedChecksOf(serviceId: string): readonly DetailedCheck[] {
+    return Array.from(this.checkIdsOf(serviceId), (id) => detailedCheckOf(this.#checks.get(id)!));
   }
 
   /** The ports that services use. Only the keys of the map are meaningful. */
@@ -248,11 +279,13 @@ export class LocalState {
     this.#changed(true, id);
   }
 
-  setCheck(given: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
+  /** @param knownDetails The details of a status from before a restart, or from another ID. */
+  setCheck(given: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>, knownDetails?: CheckDetails): void {
     // A check such as that of maintenance mode outlives a change of its service's name, also in its saved file.
     const ServiceName = this.#services.get(given.check.ServiceID)?.service.Service ?? given.check.ServiceName;
     const check = ServiceName === given.check.ServiceName ? given.check : { ...given.check, ServiceName };
-    const entry = { ...given, check };
+    const { definition, token, origin } = given;
+    const entry = { check, definition, token, origin };
     const previous = this.#checks.get(check.CheckID);
     if (isUnchangedFileDefinition(previous, entry)) return;
     previous?.deferred?.timer.cancel();
@@ -261,20 +294,27 @@ export class LocalState {
       this.#checksOfService.get(previous.check.ServiceID)?.delete(check.CheckID);
       this.#notifyServiceListeners(previous.check.ServiceID);
     }
-    this.#checks.set(check.CheckID, { ...entry, inSync: false, criticalSinceMs, deferred: undefined });
+    // A check without a definition never runs, and a status that replaces another one is no initial status.
+    const hasResult = definition === undefined || previous !== undefined;
+    const details =
+      knownDetails ??
+      (previous?.check.Status === check.Status ? previous.details : { hasResult, sinceMs: this.#clock.wallMs() });
+    this.#checks.set(check.CheckID, { ...entry, details, inSync: false, criticalSinceMs, deferred: undefined });
+    this.#detailChanges.increment();
     this.#checkRecords.set(check.CheckID, check);
     this.#checkSpellings.add(check.CheckID);
     const ids = this.#checksOfService.get(check.ServiceID) ?? new Set<string>();
     this.#checksOfService.set(check.ServiceID, ids.add(check.CheckID));
     this.removedChecks.delete(check.CheckID);
     this.dirtyChecks.add(check.CheckID);
+    const detailed = detailedCheckOf({ check, details });
     if (!previous && check.Type === 'maintenance') this.#onEvent({ kind: 'maintenance-started', check });
     else if (previous?.check.Status !== check.Status)
-      this.#onEvent({ kind: 'check-set', check, before: previous?.check });
+      this.#onEvent({ kind: 'check-set', check: detailed, before: previous && detailedCheckOf(previous) });
     else if (portWaitOf(previous.check) !== portWaitOf(check)) {
       // The state of the wait for a port is in the check's name, by which the timeline identifies a check.
-      this.#onEvent({ kind: 'check-set', check, before: undefined });
-      this.#onEvent({ kind: 'check-removed', check: previous.check });
+      this.#onEvent({ kind: 'check-set', check: detailed, before: undefined });
+      this.#onEvent({ kind: 'check-removed', check: detailedCheckOf(previous) });
     }
     this.#changed(true, check.ServiceID);
   }
@@ -284,8 +324,8 @@ export class LocalState {
     const renamed = [...newIds].map(([formerId, id]) => ({ ...this.#checks.get(formerId)!, id }));
     // The time belongs to the check, not to another one that gets its former ID.
     for (const formerId of newIds.keys()) this.#checks.get(formerId)!.criticalSinceMs = undefined;
-    for (const { id, check, definition, token, origin, criticalSinceMs } of renamed) {
-      this.setCheck({ check: { ...check, CheckID: id }, definition: { ...definition, id }, token, origin });
+    for (const { id, check, details, definition, token, origin, criticalSinceMs } of renamed) {
+      this.setCheck({ check: { ...check, CheckID: id }, definition: { ...definition, id }, token, origin }, details);
       this.#checks.get(id)!.criticalSinceMs = criticalSinceMs;
       // A service is sent together with its checks and before removals, so the catalog never lacks a failing check.
       this.markServiceDirty(check.ServiceID);
@@ -300,7 +340,8 @@ export class LocalState {
     this.#deleteCheck(id);
     const { token, origin, check } = entry;
     this.removedChecks.set(id, { token, origin, isRejected: false, serviceId: check.ServiceID });
-    this.#onEvent({ kind: check.Type === 'maintenance' ? 'maintenance-ended' : 'check-removed', check });
+    const kind = check.Type === 'maintenance' ? 'maintenance-ended' : 'check-removed';
+    this.#onEvent({ kind, check: detailedCheckOf(entry) });
     this.#changed(true, entry.check.ServiceID);
     return true;
   }
@@ -312,21 +353,26 @@ export class LocalState {
    * output of a failing check is synced within seconds. A caveat changes the meaning of the status, so it is synced like one.
    * @param isProvisional Whether the result is no evidence of a failure, so that it does not start the time until deregistration.
    */
-  updateCheck(id: string, status: string, output: string, isProvisional = false): void {
+  updateCheck(id: string, status: string, output: string, isProvisional = false, result: ResultDetails = {}): void {
     const entry = this.#checks.get(id);
     if (!entry) return;
     if (status !== 'critical') entry.criticalSinceMs = undefined;
     else if (!isProvisional) entry.criticalSinceMs ??= this.#clock.monotonicMs();
     const Output = this.#options.discardCheckOutput ? '' : output;
-    if (entry.check.Status === status && entry.check.Output === Output) return;
+    const { check: before, details: detailsBefore } = entry;
+    this.#updateDetails(entry, status, result);
+    if (before.Status === status && before.Output === Output) {
+      if (detailsBefore.hasResult !== entry.details.hasResult) this.#changed(false, before.ServiceID);
+      return;
+    }
     const change =
-      entry.check.Status !== status ||
-      entry.check.Output === '' ||
-      caveatOf(entry.check.Output)?.kind !== caveatOf(Output)?.kind;
-    const before = entry.check;
+      before.Status !== status || before.Output === '' || detailsBefore.caveat?.kind !== entry.details.caveat?.kind;
     entry.check = { ...before, Status: status, Output };
     this.#checkRecords.set(id, entry.check);
-    if (before.Status !== status) this.#onEvent({ kind: 'turned', check: entry.check, before });
+    if (before.Status !== status) {
+      const detailedBefore = detailedCheckOf({ check: before, details: detailsBefore });
+      this.#onEvent({ kind: 'turned', check: detailedCheckOf(entry), before: detailedBefore });
+    }
     if (!change && entry.inSync && this.#options.checkUpdateIntervalMs > 0) {
       this.#deferOutput(entry, before.Output);
       this.#changed(false, before.ServiceID);
@@ -337,6 +383,22 @@ export class LocalState {
     entry.inSync = false;
     this.dirtyChecks.add(id);
     this.#changed(true, before.ServiceID);
+  }
+
+  /** Must be called while the check still has its previous status. */
+  #updateDetails(entry: LocalCheck, status: string, result: ResultDetails): void {
+    const { hasResult = true, caveat, isStarting, privateOutput } = result;
+    const sinceMs = entry.check.Status === status ? entry.details.sinceMs : this.#clock.wallMs();
+    const details: CheckDetails = {
+      hasResult,
+      ...(sinceMs !== undefined && { sinceMs }),
+      ...(caveat && { caveat }),
+      ...(isStarting && { isStarting }),
+      ...(privateOutput && !this.#options.discardCheckOutput && { privateOutput }),
+    };
+    if (entry.check.Status === status && isDeepStrictEqual(details, entry.details)) return;
+    entry.details = details;
+    this.#detailChanges.increment();
   }
 
   /** Schedules the sync of a check whose output differs from the catalog's. */
@@ -449,6 +511,7 @@ export class LocalState {
     this.#checks.get(id)?.deferred?.timer.cancel();
     this.#checks.delete(id);
     this.#checkRecords.delete(id);
+    this.#detailChanges.increment();
     this.#checkSpellings.delete(id);
     this.dirtyChecks.delete(id);
   }

@@ -4,6 +4,7 @@ import { unsupportedUpstreamKeys } from '../../base/config/index.ts';
 import { nsPerMs } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
+  type CheckDetails,
   checkDefinitionFrom,
   checkFields,
   type CheckStatus,
@@ -41,6 +42,8 @@ export interface PersistedCheck extends PersistedToken {
    * for the API. Consul ignores the field.
    */
   readonly fromRegistrator?: true;
+  /** When maintenance mode began, as wall-clock time in ms. */
+  readonly sinceMs?: number;
 }
 
 /** The last result of a check. */
@@ -52,6 +55,8 @@ export interface PersistedCheckState {
    * until their next run.
    */
   readonly expiresAtMs: number | undefined;
+  /** Files of Consul and of version 0.10.0 have none. The private output is never stored. */
+  readonly details?: Omit<CheckDetails, 'privateOutput'>;
 }
 
 export function encodeService({ service, token }: PersistedService): object {
@@ -127,7 +132,7 @@ export function tenancyOf(document: Document): string | undefined {
   return partition === 'default' && namespace === 'default' ? undefined : `${partition}/${namespace}`;
 }
 
-export function encodeCheck({ check, definition, token, fromRegistrator }: PersistedCheck): object {
+export function encodeCheck({ check, definition, token, fromRegistrator, sinceMs }: PersistedCheck): object {
   const { CreateIndex: _create, ModifyIndex: _modify, ...Check } = check;
   return {
     Check,
@@ -135,6 +140,7 @@ export function encodeCheck({ check, definition, token, fromRegistrator }: Persi
     ...tokenDocument(token),
     Source: 'remote',
     ...(fromRegistrator === true ? { FromRegistrator: true } : {}),
+    ...(sinceMs !== undefined && { SinceMs: sinceMs }),
   };
 }
 
@@ -162,6 +168,7 @@ export function decodeCheck(document: Document): PersistedCheck {
     definition: type == null ? undefined : checkDefinitionOf(object(type)),
     ...tokenOf(document),
     ...(document['FromRegistrator'] === true ? { fromRegistrator: true } : {}),
+    ...(typeof document['SinceMs'] === 'number' && { sinceMs: document['SinceMs'] }),
   };
 }
 
@@ -169,7 +176,29 @@ export function encodeCheckState(id: string, state: PersistedCheckState): object
   // A check without a TTL stores the expiry time 0. The file stays compatible with Consul, which reads only the
   // states of TTL checks and treats time 0 as expired.
   const Expires = Math.floor((state.expiresAtMs ?? 0) / 1000);
-  return { CheckID: id, Output: state.output, Status: state.status, Expires };
+  const Details = state.details && encodeDetails(state.details);
+  return { CheckID: id, Output: state.output, Status: state.status, Expires, ...(Details && { Details }) };
+}
+
+function encodeDetails({ hasResult, sinceMs, caveat, isStarting }: CheckDetails): object {
+  return {
+    HasResult: hasResult,
+    ...(sinceMs !== undefined && { SinceMs: sinceMs }),
+    ...(caveat && { Caveat: caveat.kind }),
+    ...(caveat?.kind === 'unverified' && { UnverifiedSinceMs: caveat.sinceMs }),
+    ...(isStarting && { IsStarting: true }),
+  };
+}
+
+function decodeDetails({ HasResult, SinceMs, Caveat, UnverifiedSinceMs, IsStarting }: Document): CheckDetails {
+  return {
+    hasResult: HasResult !== false,
+    ...(typeof SinceMs === 'number' && { sinceMs: SinceMs }),
+    ...(Caveat === 'proxy' && { caveat: { kind: Caveat } }),
+    ...(Caveat === 'unverified' &&
+      typeof UnverifiedSinceMs === 'number' && { caveat: { kind: Caveat, sinceMs: UnverifiedSinceMs } }),
+    ...(IsStarting === true && { isStarting: true }),
+  };
 }
 
 export function decodeCheckState(document: Document): { readonly id: string; readonly value: PersistedCheckState } {
@@ -178,7 +207,8 @@ export function decodeCheckState(document: Document): { readonly id: string; rea
   if (id === '' || status === undefined) throw new Error('the file contains no check state');
   const expires = Number(document['Expires']);
   const expiresAtMs = expires === 0 ? undefined : expires * 1000;
-  return { id, value: { status, output: text(document['Output']), expiresAtMs } };
+  const details = document['Details'] == null ? undefined : decodeDetails(object(document['Details']));
+  return { id, value: { status, output: text(document['Output']), expiresAtMs, ...(details && { details }) } };
 }
 
 export function object(value: unknown): Document {

@@ -120,8 +120,8 @@ export function createLocalBackend(
     async endDrain({ id, token = defaultToken }, reason) {
       await registry.setServiceMaintenance(id, false, reason, token).catch(rethrowWithStatus);
     },
-    async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
-      await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(rethrowWithStatus);
+    async setCheckStatus(checkId: string, status: CheckStatus, output: string, _signal, details) {
+      await registry.updateTtlCheck(checkId, status, output, 'registrator', null, details).catch(rethrowWithStatus);
     },
   };
 }

@@ -16,7 +16,7 @@
  */
 import type { HostModel } from '../../host/host-model/index.ts';
 import type { Clock, ContainerInspect, FileStore, Logger } from '../../base/interfaces/index.ts';
-import { caveatOf, fieldsOf, readServiceMeta, StateFile, waitAtMost, withCaveat } from '../../base/lib/index.ts';
+import { fieldsOf, readServiceMeta, StateFile, waitAtMost, withCaveat } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,
@@ -218,11 +218,12 @@ export class RestoredContainers implements SyncObserver {
   #markMirrorsUnverified(endpoint: string): void {
     const { state, host, clock } = this.#deps;
     for (const [id, engine = ''] of host.registrations.unconfirmed) {
-      const check = state.checks.get(managedCheckId.health(id))?.check;
-      if (check === undefined || this.#runs[engine]?.endpoint !== endpoint) continue;
-      const { CheckID, Status, Output } = check;
-      if (Status === 'critical' || caveatOf(Output) !== undefined) continue;
-      state.updateCheck(CheckID, Status, withCaveat(Output, { kind: 'unverified', sinceMs: clock.wallMs() }));
+      const entry = state.checks.get(managedCheckId.health(id));
+      if (entry === undefined || this.#runs[engine]?.endpoint !== endpoint) continue;
+      const { CheckID, Status, Output } = entry.check;
+      if (Status === 'critical' || entry.details.caveat !== undefined) continue;
+      const { output, caveat } = withCaveat({ output: Output }, { kind: 'unverified', sinceMs: clock.wallMs() });
+      state.updateCheck(CheckID, Status, output, false, { ...entry.details, caveat });
     }
   }
 

@@ -9,7 +9,7 @@
  */
 import type { Clock, EngineEvent } from '../../base/interfaces/index.ts';
 import { BoundedMap, ChangeIndex, isProbeContainerName } from '../../base/lib/index.ts';
-import type { ExitCause, HealthCheck, NodeService, TimelineEvent } from '../../base/model/index.ts';
+import type { DetailedCheck, ExitCause, NodeService, TimelineEvent } from '../../base/model/index.ts';
 import { isStopSignal, ownershipOf, type RunFacts, shortId, signalNumber } from '../../host/registrator/index.ts';
 import { isCheckEvent } from '../../views/index.ts';
 import type { LocalStateEvent } from './local-state.ts';
@@ -153,8 +153,19 @@ export class Timeline {
       serviceId: check.ServiceID,
       check: check.Name,
     };
-    const old = ({ Status, Output }: HealthCheck) => ({ from: Status, previousOutput: Output });
-    const current = { to: check.Status, output: check.Output };
+    const old = ({ Status, Output, hasResult, isStarting }: DetailedCheck): Partial<TimelineEvent> => ({
+      from: Status,
+      previousOutput: Output,
+      ...(hasResult === false && { hadResult: false }),
+      ...(isStarting && { wasStarting: true }),
+    });
+    const { Status, Output, hasResult, isStarting }: DetailedCheck = check;
+    const current: Partial<TimelineEvent> = {
+      to: Status,
+      output: Output,
+      ...(hasResult === false && { hasResult }),
+      ...(isStarting && { isStarting }),
+    };
     switch (event.kind) {
       case 'turned':
         return this.#add({ ...subject, ...old(event.before), ...current });

@@ -9,7 +9,7 @@ import {
   type ReceivedHostReport,
   reportAbout,
 } from '../../base/model/index.ts';
-import { checksByService, describeIncompleteReports, type Instance } from '../../views/index.ts';
+import { checksByService, describeIncompleteReports, type Instance, withReportedChecks } from '../../views/index.ts';
 import { orMissing } from '../host-view/index.ts';
 
 /** The time limit for the reports, in ms. They need a leader, and the commands must stay useful without one. */
@@ -51,8 +51,16 @@ interface Scope {
 }
 
 export async function fetchCluster(agent: AgentClient, { localReport }: Scope): Promise<Cluster> {
-  const [catalog, reports] = await Promise.all([fetchNodes(agent, {}), fetchReports(agent, {}, localReport)]);
-  return { ...catalog, ...reports };
+  const [{ nodes, instances }, { reports, reportsGap }] = await Promise.all([
+    fetchNodes(agent, {}),
+    fetchReports(agent, {}, localReport),
+  ]);
+  return {
+    nodes: withReportedChecks(nodes, reports),
+    instances: withReportedChecks(instances, reports),
+    reports,
+    reportsGap,
+  };
 }
 
 async function fetchNodes(agent: AgentClient, query: ClientQuery): Promise<Pick<Cluster, 'nodes' | 'instances'>> {
@@ -103,7 +111,7 @@ export async function fetchName(agent: AgentClient, name: string, { dc, localRep
     // Without reports, only the metadata of `PROJECT-NAME` tells that the name is its short name.
     ...serviceNames.filter((it) => (baseNameOf(it) ?? it).toLowerCase().endsWith(`-${name.toLowerCase()}`)),
   ].slice(0, servicesMax);
-  const instances = (await fetchInstances(agent, wanted, query)).filter(
+  const instances = withReportedChecks(await fetchInstances(agent, wanted, query), reports).filter(
     ({ Service }) =>
       isNamed(Service.Service) ||
       reportedIds.has(Service.ID) ||
@@ -171,7 +179,12 @@ async function fetchReports(
     reportsGap: string,
   ): Pick<Cluster, 'reports' | 'reportsGap'> => {
     const stored = hosts.find(({ node }) => node === localReport?.node);
-    if (localReport === undefined || stored?.omittedContainers === 0) return { reports: hosts, reportsGap };
+    if (localReport === undefined) return { reports: hosts, reportsGap };
+    if (stored?.omittedContainers === 0) {
+      // The agent's own details are newer and complete, and a server of version 0.10.0 stores none.
+      const { checks } = localReport;
+      return { reports: hosts.map((each) => (each === stored && checks ? { ...each, checks } : each)), reportsGap };
+    }
     return { reports: [...hosts.filter((each) => each !== stored), localReport], reportsGap };
   };
   try {

@@ -1,5 +1,5 @@
 /** The interface that all periodically run check types implement. */
-import type { CheckStatus } from '../../base/model/index.ts';
+import type { CheckCaveat, CheckStatus } from '../../base/model/index.ts';
 
 /** The outcome of one run. `status` tells the kinds apart. */
 export type CheckResult = Observation | FatalFailure | NoEvidence;
@@ -12,6 +12,7 @@ interface Observation {
   readonly status: CheckStatus;
   readonly output: string;
   readonly connectFailure?: ConnectFailure | undefined;
+  readonly caveat?: CheckCaveat;
 }
 
 /** A failure that applies at once, whatever the thresholds. Its script cannot start, or its container has ended. */
@@ -56,7 +57,7 @@ export interface CheckRunner {
 
 /**
  * Returns the result of a program that has ended: exit code 0 is passing, 1 is warning, and any other is critical.
- * A failure always has an output, because a critical check without one cannot be told from a check that has not run.
+ * A failure always has an output, so that readers of the catalog can tell it from a check that has not run.
  * @param statusOfOne The status for exit code 1.
  */
 export function resultOfExit(

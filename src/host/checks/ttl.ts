@@ -5,18 +5,20 @@
  */
 import type { Clock, Timer } from '../../base/interfaces/index.ts';
 import { startTimeout } from '../../base/lib/index.ts';
-import type { CheckStatus } from '../../base/model/index.ts';
+import type { CheckStatus, ResultDetails } from '../../base/model/index.ts';
 import { limitNote } from './output-limit.ts';
 
 /** Consul's text. It is a wire format, because a saved or synchronized output has no other field that marks an expiry. */
 const expired = 'TTL expired';
 const expiredWithOutput = `${expired} (last output before timeout follows): `;
 
+type OnStatus = (status: CheckStatus, output: string, details?: ResultDetails) => void;
+
 export class TtlCheck {
   readonly #clock: Clock;
   readonly #ttlMs: number;
   readonly #outputBytesMax: number;
-  readonly #onStatus: (status: CheckStatus, output: string) => void;
+  readonly #onStatus: OnStatus;
   #timer: Timer | undefined;
   #lastOutput: string;
   #expiresAtMs = 0;
@@ -27,7 +29,7 @@ export class TtlCheck {
     readonly ttlMs: number;
     readonly outputBytesMax: number;
     readonly lastOutput: string;
-    readonly onStatus: (status: CheckStatus, output: string) => void;
+    readonly onStatus: OnStatus;
   }) {
     this.#clock = options.clock;
     this.#ttlMs = options.ttlMs;
@@ -42,11 +44,11 @@ export class TtlCheck {
     return this.#clock.wallMs() + this.#expiresAtMs - this.#clock.monotonicMs();
   }
 
-  update(status: CheckStatus, output: string): void {
+  update(status: CheckStatus, output: string, details?: ResultDetails): void {
     this.#lastOutput = limitNote(output, this.#outputBytesMax);
     this.#timer?.cancel();
     this.#arm();
-    this.#onStatus(status, this.#lastOutput);
+    this.#onStatus(status, this.#lastOutput, details);
   }
 
   stop(): void {

@@ -2,7 +2,7 @@
  * Defines the backend in which the registrator registers services: the in-process agent, or an external Consul agent
  * over HTTP. Reads return the backend's actual state, so reconciliation does not rely on assumptions.
  */
-import type { CheckDefinition, CheckStatus, ServiceDefinition } from '../../base/model/index.ts';
+import type { CheckDefinition, CheckStatus, ResultDetails, ServiceDefinition } from '../../base/model/index.ts';
 
 /** A service in the backend, reduced to the fields that can be compared with a desired definition. */
 export interface RegisteredService {
@@ -116,6 +116,13 @@ export interface RegistrationBackend {
   /**
    * Sets the status of a TTL check that the registrator updates, such as the check that reports a container's
    * HEALTHCHECK result or its exit code.
+   * @param details Only the agent's own backend stores them.
    */
-  setCheckStatus(checkId: string, status: CheckStatus, output: string, signal?: AbortSignal): Promise<void>;
+  setCheckStatus(
+    checkId: string,
+    status: CheckStatus,
+    output: string,
+    signal?: AbortSignal,
+    details?: ResultDetails,
+  ): Promise<void>;
 }

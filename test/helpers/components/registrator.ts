@@ -1,7 +1,7 @@
 // Shared helpers for the registrator tests: minimal inspect documents, settings and an in-memory backend.
 import type { Clock, ContainerInspect, Logger, PortBinding } from '../../../src/base/interfaces/index.ts';
 import { sleep } from '../../../src/base/interfaces/index.ts';
-import type { CheckStatus, ServiceDefinition } from '../../../src/base/model/index.ts';
+import type { CheckStatus, ResultDetails, ServiceDefinition } from '../../../src/base/model/index.ts';
 import { checkTypeOf } from '../../../src/base/model/index.ts';
 import type {
   CatalogInstance,
@@ -179,6 +179,8 @@ class RefusedError extends Error {
 export class FakeBackend implements RegistrationBackend {
   readonly name = 'fake agent';
   readonly services = new Map<string, RegisteredService>();
+  /** The details of each check's last update. */
+  readonly details = new Map<string, ResultDetails | undefined>();
   readonly definitions = new Map<string, ServiceDefinition>();
   readonly log: string[] = [];
   readonly #clock: Clock;
@@ -278,8 +280,15 @@ export class FakeBackend implements RegistrationBackend {
     });
   }
 
-  setCheckStatus(checkId: string, status: CheckStatus, output: string): Promise<void> {
+  setCheckStatus(
+    checkId: string,
+    status: CheckStatus,
+    output: string,
+    _signal?: AbortSignal,
+    details?: ResultDetails,
+  ): Promise<void> {
     return this.#request(`check ${checkId} ${status}`, () => {
+      this.details.set(checkId, details);
       for (const [id, service] of this.services) {
         if (!service.checks.has(checkId)) continue;
         this.services.set(id, {

@@ -2,9 +2,18 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { drainReason, healthStartingNote } from '../../../src/base/lib/index.ts';
+import { drainReason } from '../../../src/base/lib/index.ts';
 import { callMetaKeys, memberStatus, reportAbout } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
+
+const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
+const startingDetails = {
+  id: 'service:h2:web-1:80:health',
+  service: 'web',
+  status: 'critical',
+  hasResult: true,
+  isStarting: true,
+};
 
 const listener = createServer((socket) => socket.on('error', () => undefined).end('hello'));
 let openPort: number;
@@ -28,7 +37,7 @@ function instance(Node: string, Service: string, check: object = {}, service: ob
     Service: { ID, Service, Address: '', Port: openPort, Tags: ['v1'], Meta, ...service },
     Checks: [
       agentCheck,
-      { ...agentCheck, CheckID: `service:${ID}`, Name: 'probe', ServiceID: ID, Output: 'ok', ...check },
+      { ...agentCheck, Node, CheckID: `service:${ID}`, Name: 'probe', ServiceID: ID, Output: 'ok', ...check },
     ],
   };
 }
@@ -226,18 +235,19 @@ test.each([
 });
 
 test.each([
-  ['prints nothing', healthStartingNote, []],
-  ['prints an error', `refused\n${healthStartingNote}`, ['warning check_failing']],
+  ['prints nothing', undefined, []],
+  ['prints an error', 'refused', ['warning check_failing']],
 ])(
   'a long start beside a healthy instance is reported only with output: its probe %s',
-  async (_name, Output, codes) => {
+  async (_name, privateOutput, codes) => {
     const web = instance('h2', 'web', {
       CheckID: 'service:h2:web-1:80:health',
       Type: 'ttl',
       Status: 'critical',
-      Output,
+      Output: healthStartingNote,
     });
-    const reports = [report('h2', { containers: [container(web, 10 * minute)] }), report('h3')];
+    const checks = [{ ...startingDetails, privateOutput }];
+    const reports = [report('h2', { containers: [container(web, 10 * minute)], checks }), report('h3')];
     expect(await codesOf(['doctor', '-cluster'], [web, instance('h3', 'web')], reports)).toEqual(codes);
   },
 );
@@ -245,7 +255,7 @@ test.each([
 test("a service's only instance in its start period fails doctor -cluster, but is not counted as a problem", async () => {
   const check = { CheckID: 'service:h2:web-1:80:health', Type: 'ttl', Status: 'critical', Output: healthStartingNote };
   const web = instance('h2', 'web', check);
-  const reports = [report('h2', { containers: [container(web, minute)] }), report('h3')];
+  const reports = [report('h2', { containers: [container(web, minute)], checks: [startingDetails] }), report('h3')];
   const { exit, stdout } = await run(['doctor', '-cluster'], [web], reports);
   expect([exit, ...stdout.split('\n').slice(0, 2)]).toEqual([
     1,

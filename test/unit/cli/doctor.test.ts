@@ -1,7 +1,6 @@
 // Tests the verdict and the exit code of `doctor` against a fake agent.
 import { expect, test } from 'vitest';
 import { consulServerTags } from '../../../src/cluster/gossip/index.ts';
-import { healthStartingNote } from '../../../src/base/lib/index.ts';
 import { memberStatus } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome, run } from '../../helpers/components/cli.ts';
 import { sampleResponses } from './host-sample.ts';
@@ -117,7 +116,7 @@ test("doctor repeats the registrator's warning about a running container, and st
 test('doctor counts the failing services and containers of its host, and still succeeds', async () => {
   const withCheck = (name: string, Status: string, Output: string) => ({
     name: `${name}-1`,
-    services: [{ name, check: { Status, Output } }],
+    services: [{ name, check: { Status, Output, hasResult: Output !== '' } }],
   });
   const { self, registrator, ...host } = sampleResponses([
     withCheck('web', 'critical', 'connection refused'),
@@ -142,12 +141,12 @@ test('doctor counts the failing services and containers of its host, and still s
 test.each([
   [
     'a TTL check that was never reported',
-    { Type: 'ttl', Output: '' },
+    { Type: 'ttl', Output: '', hasResult: false },
     /^The agent works, but 1 instance on host-1 is critical[^]*TTL check has not been reported/,
   ],
   [
     'a container in its start period',
-    { CheckID: 'service:web:health', Type: 'ttl', Output: `refused\n${healthStartingNote}` },
+    { CheckID: 'service:web:health', Type: 'ttl', Output: 'refused', isStarting: true },
     /^The agent reports no problems, [^\n]*\. 1 instance is starting\.\n(?![^]*refused)/,
   ],
 ])('doctor describes %s, and succeeds', async (_, check, text) => {
@@ -161,14 +160,13 @@ test.each([
   expect([exit, stdout]).toEqual([0, expect.stringMatching(text)]);
 });
 
-test('doctor reports a check without output as failed if it has passed before', async () => {
-  const check = { Name: 'probe', Type: 'docker', Status: 'critical', Output: '' };
+test('doctor reports a check without output as failed if it has a result', async () => {
+  const check = { Name: 'probe', Type: 'docker', Status: 'critical', Output: '', hasResult: true };
   const host = sampleResponses([{ name: 'web-1', services: [{ name: 'web', check }] }]);
-  const serviceId = Object.values(host.checks)[0]!.ServiceID;
-  const events = [{ kind: 'turned', at: 1, serviceId, check: 'probe', from: 'passing', to: 'critical' }];
-  const bodies = { ...host, timeline: { events } };
-  const { stdout } = await doctor(Object.fromEntries(Object.entries(bodies).map(([name, json]) => [name, { json }])));
-  expect(stdout).toMatch(/^The agent works, but 1 instance on host-1 is critical\. [^]*web in web-1 \(critical\)/);
+  const { stdout } = await doctor(Object.fromEntries(Object.entries(host).map(([name, json]) => [name, { json }])));
+  expect(stdout).toMatch(
+    /^The agent works, but 1 container on host-1 is failing\. [^]*web in web-1 \(critical\): no output\n/,
+  );
 });
 
 test('doctor says so if it cannot read the services', async () => {

@@ -2,7 +2,6 @@
 // MariaDB 10.11, Python 3.11, Node.js 20 and Java 17.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { healthStartingNote, healthUndecidedNote } from '../../../src/base/lib/index.ts';
 import type { HealthCheck, NodeService } from '../../../src/base/model/index.ts';
 import { styledCause, toAnsi, toJsonRows, truncateLine } from '../../../src/cli/host-view/index.ts';
 import { limitNote, programOutput, timeoutOutput } from '../../../src/host/checks/output-limit.ts';
@@ -109,12 +108,12 @@ test('the status line of a check in the format of Nagios is shown instead of its
 });
 
 describe('a container whose status in Docker is starting', () => {
-  const starting = mirrored(`${recorded('busybox-wget-refused')}\n${healthStartingNote}`);
+  const starting = { ...mirrored(recorded('busybox-wget-refused')), isStarting: true };
 
   test('stays critical, but is labelled as starting, even if its port refuses connections', () => {
     const tcp = mirrored('connection refused', { CheckID: 'service:web', Type: 'tcp' });
     expect(healthOf([starting]).line).toMatch(/^wget: .* Connection refused$/);
-    for (const checks of [[starting], [tcp, starting], [mirrored(healthUndecidedNote)]])
+    for (const checks of [[starting], [tcp, starting], [{ ...starting, Output: '', hasResult: false }]])
       expect(healthOf(checks)).toMatchObject({ state: 'critical', label: 'starting' });
   });
 

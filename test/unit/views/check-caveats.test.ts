@@ -1,18 +1,18 @@
 // What the views say about a check that passes without evidence from its service.
 import { expect, test } from 'vitest';
-import { caveatOf, withCaveat } from '../../../src/base/lib/index.ts';
-import type { HealthCheck, NodeService } from '../../../src/base/model/index.ts';
+import { withCaveat } from '../../../src/base/lib/index.ts';
+import type { DetailedCheck, NodeService } from '../../../src/base/model/index.ts';
 import { formatTime } from '../../../src/views/format.ts';
 import { findingsOf, hostView, type Instance, proxyNote, summarizeWarnings } from '../../../src/views/index.ts';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');
 const sinceMs = nowMs - 90_000;
-const unverified = withCaveat('fine\n', { kind: 'unverified', sinceMs });
+const unverified = withCaveat({ output: 'fine\n' }, { kind: 'unverified', sinceMs });
 const service = { ID: 'web', Service: 'web', Address: '10.0.0.1', Port: 80 } as NodeService;
-const check = (Status: string, Output: string) =>
-  ({ CheckID: Status, ServiceID: 'web', Status, Output }) as HealthCheck;
+const check = (Status: string, { output, caveat }: { output: string; caveat?: unknown }) =>
+  ({ CheckID: Status, ServiceID: 'web', Status, Output: output, caveat }) as DetailedCheck;
 
-function describeInstance(...checks: HealthCheck[]) {
+function describeInstance(...checks: DetailedCheck[]) {
   const { rows } = hostView({ history: { exits: [], nowMs }, containers: [], services: [service], checks, events: [] });
   const findings = findingsOf(
     [{ Node: { Node: 'h1' }, Service: service, Checks: checks } as unknown as Instance],
@@ -37,12 +37,12 @@ test('an unverified instance has a warning with the time and the advice', () => 
 });
 
 test('an instance that another check has failed is not called unverified', () => {
-  const { row, findings } = describeInstance(check('passing', unverified), check('critical', 'refused'));
+  const { row, findings } = describeInstance(check('passing', unverified), check('critical', { output: 'refused' }));
   expect([row, findings.map(({ code }) => code)]).toEqual(['', ['check_failing']]);
 });
 
 test('a check that may reach only the proxy has a note, and no warning', () => {
-  const proxied = check('passing', withCaveat('TCP connect 10.0.0.1:80: Success', { kind: 'proxy' }));
+  const proxied = check('passing', withCaveat({ output: 'TCP connect 10.0.0.1:80: Success' }, { kind: 'proxy' }));
   expect(describeInstance(proxied)).toEqual({ row: '', findings: [] });
   expect([proxyNote([proxied]), proxyNote([check('passing', unverified)])]).toEqual([
     expect.stringContaining('proxy'),
@@ -50,7 +50,7 @@ test('a check that may reach only the proxy has a note, and no warning', () => {
   ]);
 });
 
-test('a new caveat replaces the earlier one, and a line with an invalid time is none', () => {
-  expect(withCaveat(unverified, { kind: 'proxy' })).toBe(withCaveat('fine', { kind: 'proxy' }));
-  expect(caveatOf(unverified.replace('2026', 'never'))).toBeUndefined();
+test('the sentence of a caveat has no effect without its value', () => {
+  expect(unverified.output).toMatch(/^fine\nThis status is unverified since 2026-03-01T11:58:30Z, /);
+  expect(describeInstance(check('passing', { output: unverified.output }))).toEqual({ row: '', findings: [] });
 });

@@ -171,12 +171,12 @@ test('a failing HTTP check is quoted with its path, and without its query', () =
 const turned = { kind: 'turned', serviceId: service.id, from: 'passing', at: nowMs - 5_000 };
 
 test.each([
-  ['a script on an agent without a report', 'script', undefined, /has no output yet from the check "probe"\.$/],
+  ['a script on an agent without a report', 'script', undefined, /fails the check "probe", without output\.$/],
   ['a command that has passed before', 'docker', [turned], /fails the check "probe", which changed .*, without output/],
   ['an HTTP check that has passed before', 'http', [turned], /fails the check "probe", .* without output\.$/],
   ['a command in a new container', 'docker', [], /^$/],
-  ['an HTTP check on an agent without a report', 'http', undefined, /^$/],
-])('beside a healthy instance, %s is reported if its empty output may be a failure', (_, Type, changes, cause) => {
+  ['an HTTP check on an agent without a report', 'http', undefined, /fails the check "probe", without output\.$/],
+])('beside a healthy instance, %s is reported unless it is known to be new', (_, Type, changes, cause) => {
   const silent = instance('critical', '');
   const Checks = [{ ...silent.Checks[0]!, CheckID: 'probe', Name: 'probe', Type }];
   const reports = changes === undefined ? [] : [report({ changes })];

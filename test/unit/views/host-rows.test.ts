@@ -25,7 +25,7 @@ const service = (id: string, containerPort = '80/tcp') => ({
   decisions: [],
 });
 const check = (ServiceID: string, Status: string, Output = '') =>
-  ({ CheckID: ServiceID, ServiceID, Status, Output, Type: 'http' }) as HealthCheck;
+  ({ CheckID: ServiceID, ServiceID, Status, Output, Type: 'http', hasResult: Output !== '' }) as unknown as HealthCheck;
 const unpublished = {
   port: '9000/tcp',
   reason: 'not published on the host',

@@ -9,7 +9,9 @@ const output = 'nothing in the container listens on port 81';
 function failingWith(state: keyof typeof portWaitNames, hasCommand: boolean) {
   const common = { Node: 'a', ServiceID: 'id', ServiceName: 'web', Status: 'critical', Notes: '' };
   return failingChecks([
-    ...(hasCommand ? [{ ...common, CheckID: 'service:id', Name: 'command', Type: 'docker', Output: '' }] : []),
+    ...(hasCommand
+      ? [{ ...common, CheckID: 'service:id', Name: 'command', Type: 'docker', Output: '', hasResult: false }]
+      : []),
     { ...common, CheckID: portWaitCheckId('id'), Name: portWaitNames[state], Type: 'ttl', Output: output },
   ] as HealthCheck[]);
 }

@@ -18,19 +18,6 @@ export function stateNoteKindOf(output: string): StateNoteKind | undefined {
   return stateNoteKinds.find((kind) => output.startsWith(stateNotePrefixes[kind]));
 }
 
-/** How the output of a mirrored HEALTHCHECK begins before the first probe. */
-export const healthUndecidedNote = 'the HEALTHCHECK has no result yet';
-/** The last line of that output while Docker reports `starting` after a probe. Readers expect the cause in the first line. */
-export const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
-
-/** Returns whether the output of a mirrored HEALTHCHECK says that its status in Docker is `starting`. */
-export const isOutputOfStart = (output: string): boolean =>
-  output.startsWith(healthUndecidedNote) || output.endsWith(healthStartingNote);
-
-export function withoutStartingNote(output: string): string {
-  return output.endsWith(healthStartingNote) ? output.slice(0, -healthStartingNote.length).trimEnd() : output;
-}
-
 /** The warning about a container whose last probe is much older than its interval. */
 export const stoppedHealthcheckNote =
   "Docker has stopped running the container's HEALTHCHECK, so its status may be outdated until the container restarts";

@@ -1,6 +1,7 @@
 /** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
 import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
 import type { ContainerVerdict, DeployedContainer, DeployedFault } from '../../lib/index.ts';
+import type { CheckCaveat, ReportedCheck } from '../check-details.ts';
 import type {
   ContainerExit,
   HostReport,
@@ -96,6 +97,27 @@ export const deployedContainer = record<DeployedContainer>({
   isReleasing: optOmitEmpty(bool),
 });
 
+const checkCaveat = record<{ readonly kind: CheckCaveat['kind']; readonly sinceMs?: number }>({
+  kind: text<CheckCaveat['kind']>(),
+  sinceMs: optOmitEmpty(timeMs),
+});
+
+export const reportedCheck = record<ReportedCheck>({
+  id: str,
+  service: str,
+  status: str,
+  hasResult: bool,
+  sinceMs: optOmitEmpty(timeMs),
+  caveat: optOmitNil(
+    converted<CheckCaveat, { readonly kind: CheckCaveat['kind']; readonly sinceMs?: number }>(checkCaveat, {
+      to: (caveat) => caveat,
+      from: ({ kind, sinceMs = 0 }) => (kind === 'unverified' ? { kind, sinceMs } : { kind }),
+    }),
+  ),
+  isStarting: optOmitEmpty(bool),
+  privateOutput: optOmitEmpty(str),
+});
+
 export const hostReport = record<HostReport>({
   isRegistering: bool,
   engineErrors: strings,
@@ -140,6 +162,7 @@ export const hostReport = record<HostReport>({
       since: str,
     }),
   ),
+  checks: optOmitNil(fullList(reportedCheck)),
 });
 
 export const reportHostRequest = record<HostReportCalls['Internal.ReportHost']['request']>({

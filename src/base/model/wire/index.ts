@@ -22,7 +22,7 @@ export {
   intentionRequest,
 } from './connect.ts';
 export { federationStateRequest } from './gateway-and-federation.ts';
-export { deployedContainer, hostReport, reportedContainer, reportedDecisions } from './host-report.ts';
+export { deployedContainer, hostReport, reportedCheck, reportedContainer, reportedDecisions } from './host-report.ts';
 export { dirEntry, kvsRequest, nodeCoordinate, session, sessionRequest } from './kv-session-coordinate.ts';
 export { autopilotConfig, autopilotSetConfig } from './operator.ts';
 export { preparedQuery, preparedQueryRequest } from './prepared-query.ts';

@@ -4,8 +4,8 @@ import { readServiceMeta, withOwnResult } from '../../../base/lib/index.ts';
 import type { NodeService } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
 import {
+  awaitsResult,
   count,
-  hasNoResult,
   portWaitIn,
   sortChecks,
   summarizeOutput,
@@ -82,7 +82,7 @@ function blockingCheckOf({ Service, Checks }: HealthEntry, acceptsWarning = fals
 }
 
 function describeCheck({ Node, Service }: HealthEntry, check: Check): string {
-  const placeholder = hasNoResult(check.Status, check.Output) ? 'no output yet' : 'no output';
+  const placeholder = awaitsResult(check) ? 'no output yet' : 'no output';
   const detail = check.Output === '' ? check.Notes || placeholder : summarizeOutput(check);
   return `${Service.ID} on ${Node.Node}: the check "${check.Name}" is ${check.Status}: ${detail}`;
 }

@@ -3,6 +3,7 @@ import { hasForeignCheckFault } from '../../../base/lib/index.ts';
 import {
   type HostReport,
   type HostReportsRequest,
+  isNotableCheck,
   needsAttention,
   reportAbout,
   type ReportedContainer,
@@ -20,7 +21,8 @@ export function selectFromReport(report: HostReport, request: HostReportsRequest
     const isWanted = request.WithContainers === true && !deployedIds.has(container.id) && isInOverview(container);
     return isWanted ? withoutDetails(container) : [];
   });
-  return { ...about, containers, exits, changes: [] };
+  const checks = about.checks?.filter(isNotableCheck);
+  return { ...about, containers, exits, changes: [], ...(checks && { checks }) };
 }
 
 /** Without its details, a reader could not tell that the label selector excludes a container. */

@@ -1,5 +1,5 @@
 /** The settings of a check's core, the events that it takes and the actions that it returns. Times are monotonic, in ms. */
-import type { CheckStatus } from '../../../base/model/index.ts';
+import type { CheckStatus, ResultDetails } from '../../../base/model/index.ts';
 import type { CheckResult } from '../runner.ts';
 import type { ThresholdSettings } from './thresholds.ts';
 
@@ -20,6 +20,8 @@ export type FirstRun =
 export interface CheckSettings {
   readonly firstRun: FirstRun;
   readonly initialStatus: CheckStatus;
+  /** The wall-clock time since which that status is unverified, if it is. */
+  readonly unverifiedSinceMs?: number | undefined;
   readonly intervalMs: number;
   readonly thresholds: ThresholdSettings;
   /** A command can be expensive or have side effects, so its additional run is neither retried nor interrupted. */
@@ -46,7 +48,7 @@ export type CheckEvent =
   | { readonly kind: 'resumed' };
 
 /** What the rest of the agent learns about a check. */
-export interface StatusReport {
+export interface StatusReport extends ResultDetails {
   readonly status: CheckStatus;
   readonly output: string;
   /** Only a result is evidence about the service. An additional run that has failed is not. */

@@ -9,6 +9,8 @@ import { Thresholds } from './thresholds.ts';
 /** How long a check keeps its status while its runs are blocked, in ms. It outlasts most copies and commits of a container. */
 const blockedMsMax = 600_000;
 
+type Outcome = Pick<StatusReport, 'output' | 'caveat' | 'privateOutput'>;
+
 export class StatusRules {
   readonly #initialStatus: CheckStatus;
   readonly #isCommand: boolean;
@@ -20,7 +22,8 @@ export class StatusRules {
   /** The wall-clock time of the first run since the last evidence. */
   #unverifiedSinceMs: number | undefined;
 
-  constructor({ firstRun, initialStatus, thresholds, isCommand }: CheckSettings) {
+  constructor({ firstRun, initialStatus, thresholds, isCommand, unverifiedSinceMs }: CheckSettings) {
+    this.#unverifiedSinceMs = unverifiedSinceMs;
     this.#isCommand = isCommand;
     this.#initialStatus = initialStatus;
     this.#status = firstRun.reason === 'restored' ? initialStatus : undefined;
@@ -50,18 +53,20 @@ export class StatusRules {
     }
     this.forgetBlockedRuns();
     this.#unverifiedSinceMs = undefined;
-    if (result.status === 'fatal') return this.#publishResult('critical', result.output, stage);
+    if (result.status === 'fatal') return this.#publishResult('critical', result, stage);
     const { meetsThreshold, isWarning, consecutive, needed } = this.#thresholds.evaluate(result.status);
     if (!meetsThreshold) return { kind: 'below-threshold', status: result.status, consecutive, needed };
-    return this.#publishResult(isWarning ? 'warning' : result.status, result.output, stage);
+    return this.#publishResult(isWarning ? 'warning' : result.status, result, stage);
   }
 
-  #publishResult(status: CheckStatus, output: string, stage: StatusReport['stage']): CheckAction {
+  #publishResult(status: CheckStatus, result: Outcome, stage: StatusReport['stage']): CheckAction {
     this.#status = status;
-    return { kind: 'publish', report: { status, output, basis: 'result', stage } };
+    const { output, caveat, privateOutput } = result;
+    const details = { ...(caveat && { caveat }), ...(privateOutput !== undefined && { privateOutput }) };
+    return { kind: 'publish', report: { status, output, ...details, basis: 'result', stage } };
   }
 
-  #withoutEvidence({ status: cause, output }: NoEvidence, sinceMs: number): Pick<StatusReport, 'status' | 'output'> {
+  #withoutEvidence({ status: cause, output }: NoEvidence, sinceMs: number): Outcome & Pick<StatusReport, 'status'> {
     if ((this.#blocked?.totalMs ?? 0) >= blockedMsMax) {
       this.#status = 'critical';
       return { status: 'critical', output: `The check could not run for ${blockedMsMax / 60_000} minutes: ${output}` };
@@ -72,8 +77,8 @@ export class StatusRules {
       this.#status = status;
       return { status, output };
     }
-    const kept = `The check could not run and keeps its last status: ${output}`;
+    const kept = { status, output: `The check could not run and keeps its last status: ${output}` };
     // Only Docker can keep a command from giving evidence. The cause for a network check is the agent's own state.
-    return { status, output: this.#isCommand ? withCaveat(kept, { kind: 'unverified', sinceMs }) : kept };
+    return this.#isCommand ? withCaveat(kept, { kind: 'unverified', sinceMs }) : kept;
   }
 }

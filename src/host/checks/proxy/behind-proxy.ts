@@ -31,7 +31,7 @@ export function tcpBehindProxy(check: ProxiedCheck, options: TcpOptions): CheckR
   const history = new CloseHistory();
   /** Only its identity matters. */
   const closed: CheckResult = { ...success };
-  const unconfirmed = { ...success, output: withCaveat(success.output, { kind: 'proxy' }) };
+  const unconfirmed = withCaveat(success, { kind: 'proxy' });
   /** What a close means, according to the last table that has arrived. */
   let resultOfClose: CheckResult = unconfirmed;
 

@@ -6,7 +6,8 @@ import { createSocket, type Socket } from 'node:dgram';
 import type { LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { type CheckCaveat, connectOutput, isLoopback, splitHostPort, withCaveat } from '../../../base/lib/index.ts';
+import { connectOutput, isLoopback, splitHostPort, withCaveat } from '../../../base/lib/index.ts';
+import type { CheckCaveat } from '../../../base/model/index.ts';
 import { hostLookup } from '../../resolver/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, dialFailure, invalidTargetText } from './dial-error.ts';
@@ -17,7 +18,7 @@ export interface UdpOptions {
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly lookup?: LookupFunction | undefined;
-  /** It is added to the output if the target does not respond. */
+  /** It is added to the result if the target does not respond. */
   readonly caveatOfSilence?: CheckCaveat;
 }
 
@@ -32,7 +33,7 @@ export function udpRunner(options: UdpOptions): CheckRunner {
         return Promise.resolve();
       }
       const passing = { status: 'passing', output: connectOutput('UDP', target) } as const;
-      const silent = caveatOfSilence ? { ...passing, output: withCaveat(passing.output, caveatOfSilence) } : passing;
+      const silent = caveatOfSilence ? withCaveat(passing, caveatOfSilence) : passing;
       const failureOf = (error: Error): CheckResult => udpFailure(error, target);
       let timeoutResult: CheckResult = { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
       return runProbe({ ...options, onTimeout: () => timeoutResult, report, signal }, (end) => {

@@ -4,7 +4,7 @@
  * end a server or make a database block the host. The container's next step overwrites what is written here.
  */
 import type { Clock, DockerEngine, Timer } from '../../../base/interfaces/index.ts';
-import { caveatOf, processEndedOutput, withCaveat } from '../../../base/lib/index.ts';
+import { processEndedOutput, withCaveat } from '../../../base/lib/index.ts';
 import type { BackendWriter, CheckUpdate } from './backend-writer.ts';
 
 /** The pause between two looks at the containers, in ms. Each costs one read of `/proc` for each mirrored container. */
@@ -73,13 +73,14 @@ export class MirrorWatch {
   }
 }
 
-type Amendment = Pick<CheckUpdate, 'status' | 'output'>;
+type Amendment = Pick<CheckUpdate, 'status' | 'output' | 'details'>;
 
 function failed({ status }: CheckUpdate): Amendment | undefined {
   return status === 'critical' ? undefined : { status: 'critical', output: processEndedOutput };
 }
 
-function unverified({ status, output }: CheckUpdate, sinceMs: number | undefined): Amendment | undefined {
-  if (sinceMs === undefined || status === 'critical' || caveatOf(output) !== undefined) return undefined;
-  return { status, output: withCaveat(output, { kind: 'unverified', sinceMs }) };
+function unverified({ status, output, details }: CheckUpdate, sinceMs: number | undefined): Amendment | undefined {
+  if (sinceMs === undefined || status === 'critical' || details?.caveat !== undefined) return undefined;
+  const marked = withCaveat({ output }, { kind: 'unverified', sinceMs });
+  return { status, output: marked.output, details: { ...details, caveat: marked.caveat } };
 }

@@ -5,7 +5,7 @@
  */
 import { EngineError } from '../../../base/interfaces/index.ts';
 import { type DeployedContainer, redactUrl } from '../../../base/lib/index.ts';
-import type { ContainerExit } from '../../../base/model/index.ts';
+import type { ContainerExit, ReportedCheck } from '../../../base/model/index.ts';
 import type {
   ContainerExplanation,
   HostAddress,
@@ -13,6 +13,7 @@ import type {
   Registrator,
   RegistratorStatus,
 } from '../../../host/registrator/index.ts';
+import { authorize } from '../../agent-acl-guards.ts';
 import type { RegistratorApi, SharedContainerList } from '../../agent-api.ts';
 import type { EndpointContext } from '../../endpoint-context.ts';
 import type { Endpoint } from '../../endpoint.ts';
@@ -30,6 +31,8 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   readonly exits?: readonly ContainerExit[];
   /** The state of the containers that `portolan deploy` has created. Omitted if there are none. */
   readonly deployed?: readonly DeployedContainer[];
+  /** The details of the agent's checks, or of those that apply to the one container. Omitted if there are none. */
+  readonly checks?: readonly ReportedCheck[];
 }
 
 interface EngineView {
@@ -58,7 +61,7 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   const index = await waitForLocalIndex(
     api,
     request,
-    [...engines, exits, deployed].filter((each) => each !== undefined),
+    [...engines, exits, deployed, registrator.checks?.detailChanges].filter((each) => each !== undefined),
   );
   const name = request.name;
   const options = { countsConnections: request.query.has('connections'), isFresh: request.query.has('fresh') };
@@ -73,14 +76,32 @@ async function readRegistrator(api: EndpointContext, request: ApiRequest): Promi
   const isComplete = name === '' && found.every(({ error }) => error === undefined);
   const assessed = deployed && isComplete ? await deployed.update(found.flatMap(({ containers }) => containers)) : [];
   const { ipv4, ipv6, source, reach, missing } = registrator.hostAddress();
+  const checks = await readableChecks(api, request, name === '' ? undefined : found);
   const view: RegistratorView = {
     settings,
     hostAddress: { ipv4, ipv6, source, reach, missing },
     engines: found.map((each) => ({ ...each, containers: deployed?.withVerdicts(each.containers) ?? each.containers })),
     ...(name === '' && exits && { exits: exits.current }),
     ...(assessed.length > 0 && { deployed: assessed }),
+    ...(checks.length > 0 && { checks }),
   };
   return json(request, view, [index]);
+}
+
+/** @param selected Limits the checks to those of the node, and of the services with the names that these containers have. */
+async function readableChecks(
+  api: EndpointContext,
+  request: ApiRequest,
+  selected: readonly EngineView[] | undefined,
+): Promise<readonly ReportedCheck[]> {
+  const authorizer = await authorize(api, request);
+  const services = selected?.flatMap(({ containers }) => containers).flatMap((container) => container.services);
+  const names = services && new Set(services.map(({ name }) => name));
+  return (api.agent.registrator?.checks?.reportedChecks() ?? []).filter(({ service }) =>
+    service === ''
+      ? authorizer?.may('node:read', api.agent.nodeName) !== false
+      : names?.has(service) !== false && authorizer?.may('service:read', service) !== false,
+  );
 }
 
 /** Returns undefined if this engine has no such container. */

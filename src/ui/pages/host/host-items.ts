@@ -8,7 +8,6 @@ import type { NodeService, TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import {
   bySeverity,
-  hasNoResult,
   type HostRow,
   type HostView,
   rowsWithFailures,
@@ -71,8 +70,8 @@ export function currentServices(services: readonly NodeService[], engines: Regis
 export function flappingServices(events: readonly TimelineEvent[], nowMs: number): ReadonlyMap<string, number> {
   const changes = new Map<string, number>();
   const flapping = new Map<string, number>();
-  for (const { kind, at, serviceId, check, previousOutput, from } of events) {
-    if (kind !== 'turned' || at <= nowMs - flapWindowMs || hasNoResult(from, previousOutput)) continue;
+  for (const { kind, at, serviceId, check, hadResult } of events) {
+    if (kind !== 'turned' || at <= nowMs - flapWindowMs || hadResult === false) continue;
     const key = JSON.stringify([serviceId, check]);
     const number = (changes.get(key) ?? 0) + 1;
     changes.set(key, number);

@@ -3,7 +3,7 @@ import { computed } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
-import { type HasSuccessor, hostView, type HostView } from '../../../views/index.ts';
+import { type HasSuccessor, hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
 import { useSuccessors } from '../../data/replacements.ts';
@@ -55,7 +55,7 @@ export function useHost(): Live<Host> {
       containers: report.containers,
       deployed: registrator.data.deployed,
       services: currentServices(Object.values(services.data), engines),
-      checks: Object.values(checks.data),
+      checks: withCheckDetails(Object.values(checks.data), registrator.data.checks),
       events,
       nodeAddress,
     });

@@ -4,7 +4,6 @@ import type { TimelineEvent } from '../../../base/model/index.ts';
 import {
   count,
   describeEvent,
-  hasNoResult,
   isHarmlessPortWait,
   type State,
   stateOfEvent,
@@ -57,8 +56,7 @@ export function EventTable(props: {
 function EventRow(props: { readonly event: TimelineEvent; readonly node: string; readonly state: State }): JSX.Element {
   const { event, node, state } = props;
   const isFailure = state === 'critical' || state === 'warning';
-  const isFirstResult =
-    hasNoResult(event.from, event.previousOutput) || isHarmlessPortWait(event.check, event.previousOutput);
+  const isFirstResult = event.hadResult === false || isHarmlessPortWait(event.check, event.previousOutput);
   return (
     <Row
       cells={[

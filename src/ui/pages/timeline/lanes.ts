@@ -1,15 +1,13 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
 import { portWaitNamed } from '../../../base/lib/index.ts';
-import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
+import type { CheckDetails, DetailedCheck, HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import {
   aliasedPortWaitOf,
   bySeverity,
   checksByService,
-  isOutputOfStart,
   type State,
   stateOf,
   worstOf,
-  hasNoResult,
   isStopNote,
   maintenanceOf,
   marksFailure,
@@ -145,19 +143,26 @@ function serviceLanes(
  */
 function segmentsOf(
   events: readonly TimelineEvent[],
-  checks: readonly HealthCheck[],
+  checks: readonly DetailedCheck[],
   oldestMs: number,
 ): readonly Segment[] {
   // This finds the initial state of each check. A check without an event has always had its current status. A check
   // with events started in the `from` state of its first event, and did not exist before an event without one.
-  const states = new Map(checks.map(({ Name, Status, Output }) => [Name, drawnState(Name, Status, Output)]));
+  const states = new Map(checks.map((it) => [it.Name, drawnState(it.Name, it.Status, it.Output, it)]));
   // A first result that is critical has no event, so the state after a check's addition is taken from what follows it.
   const stateAfter = new Map<TimelineEvent, CheckState | undefined>();
   for (const event of events.filter(({ kind }) => checkKinds.has(kind)).reverse()) {
     const { check = '', from, previousOutput = '' } = event;
     stateAfter.set(event, states.get(check));
     if (from === undefined) states.delete(check);
-    else states.set(check, drawnState(check, from, previousOutput));
+    else
+      states.set(
+        check,
+        drawnState(check, from, previousOutput, {
+          hasResult: event.hadResult ?? true,
+          isStarting: event.wasStarting ?? false,
+        }),
+      );
   }
   // A check that has never changed its status leaves no trace once its service is gone.
   const mayHaveCheck = events[0]?.hasCheck ?? events.some(({ kind }) => kind === 'gone');
@@ -173,7 +178,7 @@ function segmentsOf(
     if (kind === 'gone' || checkKinds.has(kind)) endSegment(at);
     if (kind === 'gone') return segments;
     if (kind === 'turned') states.set(check, stateOfResult(to, output));
-    if (kind === 'check-set') states.set(check, stateAfter.get(event) ?? drawnState(check, to, output));
+    if (kind === 'check-set') states.set(check, stateAfter.get(event) ?? drawnState(check, to, output, event));
     if (kind === 'check-removed') states.delete(check);
   }
   endSegment(openEnd);
@@ -225,11 +230,11 @@ function overlay(segments: readonly Segment[], period: Segment): readonly Segmen
  * Returns the state to draw for a check. It has the status critical until its first result arrives, and in the start
  * period of a HEALTHCHECK or a port. That is no failure, so it is drawn as `pending`.
  */
-function drawnState(name: string, status: string, output: string): CheckState {
+function drawnState(name: string, status: string, output: string, details: Partial<CheckDetails>): CheckState {
   const wait = portWaitNamed(name);
   if (wait !== undefined) return wait === 'unused' ? wait : `port-${wait}`;
-  if (status === 'critical' && isOutputOfStart(output)) return 'healthcheck-starting';
-  return hasNoResult(status, output) ? 'pending' : stateOfResult(status, output);
+  if (status === 'critical' && details.isStarting) return 'healthcheck-starting';
+  return status === 'critical' && details.hasResult === false ? 'pending' : stateOfResult(status, output);
 }
 
 function stateOfResult(status: string, output: string): LaneState {

@@ -6,7 +6,6 @@ import { portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
 import {
   formatDuration,
-  hasNoResult,
   marksFailure,
   type State,
   stopPeriodsOf,
@@ -83,12 +82,12 @@ function selectedRange(events: readonly TimelineEvent[], nowMs: number): { range
 }
 
 /** The addition or removal of a check matters to a reader only if it begins or ends a failure. */
-function isWorthARow({ kind, check = '', from, to, output, previousOutput }: TimelineEvent): boolean {
+function isWorthARow({ kind, check = '', from, to, hasResult, hadResult }: TimelineEvent): boolean {
   const wait = portWaitNamed(check);
   if (wait !== undefined) return wait === 'failing';
-  const fails = (status: string | undefined, text: string | undefined): boolean =>
-    status !== undefined && status !== 'passing' && !hasNoResult(status, text);
-  return (kind !== 'check-set' && kind !== 'check-removed') || fails(to, output) || fails(from, previousOutput);
+  const fails = (status: string | undefined, isResult = true): boolean =>
+    status !== undefined && status !== 'passing' && isResult;
+  return (kind !== 'check-set' && kind !== 'check-removed') || fails(to, hasResult) || fails(from, hadResult);
 }
 
 function Timeline(props: {

@@ -97,12 +97,13 @@ test('a server that ends with exit code 0 is down', async () => {
 
 test('a failing check of the agent counts in the metric, and a drain or a check without a result does not', async () => {
   await host.deploy('web', { published });
-  const stateWith = async (CheckID: string, Output: string): Promise<unknown> => {
-    host.checks = [{ CheckID, ServiceID: 'web', Status: 'critical', Output, Notes: '' }];
+  const stateWith = async (CheckID: string, Output: string, hasResult = true): Promise<unknown> => {
+    host.checks = [{ CheckID, ServiceID: 'web', Status: 'critical', Output, Notes: '', hasResult }];
     return [(await host.report()).deployed![0]!.state, host.gauges.get('failing shop web')];
   };
   expect(await stateWith('service:web', 'refused')).toEqual(['unhealthy', 1]);
-  expect(await stateWith('service:web', '')).toEqual(['starting', 0]);
+  expect(await stateWith('service:web', '')).toEqual(['unhealthy', 1]);
+  expect(await stateWith('service:web', '', false)).toEqual(['starting', 0]);
   expect(await stateWith('_service_maintenance:web', '')).toEqual(['maintenance', 0]);
 });
 

@@ -8,7 +8,7 @@ import { ContainerExits } from '../../../../src/agent/deployed/container-exits.t
 import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import { decodeShape, encodeShape } from '../../../../src/base/codec/index.ts';
 import type { Metrics } from '../../../../src/base/interfaces/index.ts';
-import type { HealthCheck, NamedCaller, ReceivedHostReport } from '../../../../src/base/model/index.ts';
+import type { DetailedCheck, HealthCheck, NamedCaller, ReceivedHostReport } from '../../../../src/base/model/index.ts';
 import { hostReport } from '../../../../src/base/model/wire/index.ts';
 import type { Registrator } from '../../../../src/host/registrator/index.ts';
 import { datacenterFindings } from '../../../../src/views/index.ts';
@@ -24,7 +24,7 @@ export class DeployedHost extends Host {
   /** The last value of each gauge, by a key such as `failing shop worker`. */
   readonly gauges = new Map<string, number>();
   /** The checks of every registered service. */
-  checks: Partial<HealthCheck>[] = [];
+  checks: Partial<DetailedCheck>[] = [];
   /** The version of the lock of the project `shop`, if it is held. */
   lockVersion: number | undefined;
   areServersFrozen = false;

@@ -142,7 +142,7 @@ export class Readers {
     const deployed = new DeployedContainers({
       list: () => list.poll(),
       tracked,
-      checksOf: (id) => this.#checks().filter(({ ServiceID }) => ServiceID === id),
+      checksOf: (id) => this.host.state.detailedChecksOf(id),
       exits,
       endings: new Endings(undefined, logger),
       processLimits: new ProcessLimits(async () => 0),
@@ -215,12 +215,16 @@ export class Readers {
         const all = await list.renew();
         return {
           deployed: await deployed.update(all),
+          checks: this.host.state.reportedChecks(),
           engines: [{ status: registrator.status(), containers: deployed.withVerdicts(all) }],
         };
       }
       case `registrator/${name}`: {
         const { containers } = await registrator.explain(name, { isFresh: true });
-        return { engines: [{ containers: deployed.withVerdicts(containers) }] };
+        return {
+          engines: [{ containers: deployed.withVerdicts(containers) }],
+          checks: this.host.state.reportedChecks(),
+        };
       }
       default:
         return undefined;

@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ContainerInspect, DockerEngine } from '../../../../src/base/interfaces/index.ts';
-import { caveatOf } from '../../../../src/base/lib/index.ts';
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import { createRunner } from '../../../../src/host/checks/create-runner.ts';
 import { ContainerSockets } from '../../../../src/host/checks/proxy/container-sockets.ts';
@@ -86,8 +85,8 @@ async function setUp(situation: Situation) {
     )!;
   const runner = newRunner();
   const run = async (): Promise<string> => {
-    const { status, output } = await runOnce(runner);
-    return caveatOf(output) === undefined ? status : `${status} with a caveat`;
+    const result = await runOnce(runner);
+    return 'caveat' in result ? `${result.status} with a caveat` : result.status;
   };
   /** Runs the check every ten seconds. */
   const runTimes = async (count: number): Promise<string[]> => {

@@ -1,7 +1,6 @@
 // While Docker gives no result, only the end of the container's process fails a command.
 import { expect, test, vi } from 'vitest';
 import { type DockerEngine, EngineError, type ProcessState, sleep } from '../../../../src/base/interfaces/index.ts';
-import { caveatOf } from '../../../../src/base/lib/index.ts';
 import { createChecks } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -18,7 +17,7 @@ async function setUp(container = 'c'.repeat(64), state: ProcessState = 'running'
     version: vi.fn().mockResolvedValue({}),
     processStateOf: vi.fn(async () => state),
   };
-  const last = { status: '', output: '', basis: '' };
+  const last = { status: '', output: '', basis: '', caveat: undefined as unknown };
   const checks = createChecks({
     clock,
     random: Object.assign(new SeededRandom(1), { next: () => 0.5 }),
@@ -27,7 +26,7 @@ async function setUp(container = 'c'.repeat(64), state: ProcessState = 'running'
     processRunner: undefined as never,
     aliasSource: undefined as never,
     engines: [engine as Partial<DockerEngine> as DockerEngine],
-    onStatus: (_id, status, output, basis) => Object.assign(last, { status, output, basis }),
+    onStatus: (_id, status, output, basis, { caveat }) => Object.assign(last, { status, output, basis, caveat }),
   });
   const definition = { dockerContainerId: container, scriptArgs: ['x'], intervalMs: 10_000, failuresBeforeCritical: 5 };
   checks.add('command', definition, { status: 'passing', output: '', firstRun: { reason: 'restored' } });
@@ -61,7 +60,7 @@ test.each([
   const sinceMs = clock.wallMs() - 1 + 5000;
   docker[how]();
   await clock.advance(120_000);
-  expect([last.status, caveatOf(last.output)]).toEqual(['passing', { kind: 'unverified', sinceMs }]);
+  expect([last.status, last.caveat]).toEqual(['passing', { kind: 'unverified', sinceMs }]);
   engine.exec.mockResolvedValue(success);
   await clock.advance(45_000);
   expect(last).toEqual({ status: 'passing', output: '', basis: 'result' });

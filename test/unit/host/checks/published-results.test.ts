@@ -29,7 +29,7 @@ async function reportsOf(definition: CheckDefinition, nodeChecks: AliasedCheck[]
   checks.add('c', definition, ofContainer);
   if (definition.ttlMs !== undefined) checks.updateTtl('c', 'warning', 'nearly full');
   await clock.advance(0);
-  return onStatus.mock.calls;
+  return onStatus.mock.calls.map((call) => call.slice(0, 4));
 }
 
 test.each<[string, CheckDefinition, AliasedCheck[], string]>([

@@ -17,7 +17,8 @@ const checkChangeEvent = (
   from: string,
   to: string,
   previousOutput = 'output',
-): TimelineEvent => event(at, 'turned', { check, from, to, previousOutput });
+): TimelineEvent =>
+  event(at, 'turned', { check, from, to, previousOutput, ...(previousOutput === '' && { hadResult: false }) });
 
 const check = (Name: string, Status: string, CheckID = Name): HealthCheck =>
   ({ CheckID, Name, Status, ServiceID: 'id', Output: 'output', Notes: '' }) as HealthCheck;

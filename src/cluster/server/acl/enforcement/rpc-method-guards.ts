@@ -511,12 +511,15 @@ export const guards: { readonly [M in CallName]: Guard<M> & Enforced } = {
   'Internal.HostReports': {
     permission: filteredBy(
       ['agent:read', 'service:read'],
-      "each host; the time of a service's last change needs service:read",
+      "each host; the details of a service's checks and the time of its last change need service:read",
     ),
     filterResponse: ({ authorizer }, reply) => {
       const Reports = reply.Reports.filter(({ Node }) => authorizer.may('agent:read', Node)).map((each) => {
         const changes = each.Report.changes.filter(({ service }) => authorizer.may('service:read', service));
-        return { ...each, Report: { ...each.Report, changes } };
+        const checks = each.Report.checks?.filter(({ service }) =>
+          service === '' ? authorizer.may('node:read', each.Node) : authorizer.may('service:read', service),
+        );
+        return { ...each, Report: { ...each.Report, changes, ...(checks && { checks }) } };
       });
       const { Unchanged: allUnchanged = [] } = reply;
       const Unchanged = allUnchanged.filter(({ Node }) => authorizer.may('agent:read', Node));

@@ -5,8 +5,8 @@
  */
 import { formatGoDurationMs } from '../../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
-import { healthStartingNote, healthUndecidedNote, nsPerMs, redactPublishedText } from '../../../../base/lib/index.ts';
-import type { CheckStatus } from '../../../../base/model/index.ts';
+import { nsPerMs, redactPublishedText } from '../../../../base/lib/index.ts';
+import type { CheckStatus, ResultDetails } from '../../../../base/model/index.ts';
 import { isHealthRestoredAfterPause } from '../../container/inferred-state.ts';
 import type { EffectiveVariables } from '../../labels/parse.ts';
 import { healthStartingStatuses } from '../../options/options.ts';
@@ -27,10 +27,14 @@ const statusPollMsMin = 1_000;
 /** The size of a probe's output that leaves room for a note, in bytes. `checks.ts` cuts an output at 3,900. */
 const notedOutputBytesMax = 3_800;
 
+const healthUndecidedNote = 'the HEALTHCHECK has no result yet';
+const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
+
 export interface MirroredHealth {
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
   readonly output: string;
+  readonly details?: ResultDetails;
   readonly decision: Omit<Decision, 'what' | 'value'>;
   readonly notes: readonly string[];
 }
@@ -90,6 +94,7 @@ export function mirrorHealth(
   return {
     status,
     output: last !== undefined && status === 'critical' ? withStartingNote(last) : (last ?? output),
+    details: { isStarting: true, hasResult: last !== undefined },
     decision: {
       because: output,
       set: [startingSetting, flagSetting('healthStarting', 'passing', 'does the same for all containers'), off],

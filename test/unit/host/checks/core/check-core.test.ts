@@ -1,6 +1,5 @@
 // Each row is a whole history of one check: when it runs, and which statuses it publishes. Times are in seconds.
 import { describe, expect, test } from 'vitest';
-import { caveatOf } from '../../../../../src/base/lib/index.ts';
 import { changesOf, type History, play } from './history.ts';
 
 type Row = [title: string, history: History, starts: number[], changes: string[]];
@@ -293,7 +292,7 @@ test.each(['critical', 'passing'] as const)(
 test('a command is unverified since the first run after its last evidence', () => {
   const runs = ['passing', 'outage', 'passing', 'outage', 'blocked'] as const;
   const { reports } = play({ settings: { isCommand: true }, runs, until: 35 });
-  expect(reports.map(({ output }) => caveatOf(output))).toEqual(
+  expect(reports.map(({ caveat }) => caveat)).toEqual(
     [undefined, 5000, undefined, 25_000, 25_000].map((sinceMs) => sinceMs && { kind: 'unverified', sinceMs }),
   );
   expect(reports.at(-1)).toMatchObject({ basis: 'no-evidence', stage: 'regular' });

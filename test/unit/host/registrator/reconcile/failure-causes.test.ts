@@ -1,9 +1,10 @@
 // Tests the causes of failures for which the engine sends no event.
 import { expect, test, vi } from 'vitest';
-import { healthStartingNote } from '../../../../../src/base/lib/index.ts';
 import { startErrorOf } from '../../../../../src/host/registrator/engine/start-error.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 import { host } from './simulated-host.ts';
+
+const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
 test('the new output of a failing HEALTHCHECK is registered after its probe, and a healthy container is not polled', async () => {
   const h = await host({ resyncMs: 3_600_000 });

@@ -1,7 +1,6 @@
 // The mirror of a HEALTHCHECK while Docker gives no result.
 import { describe, expect, test, vi } from 'vitest';
 import { EngineError, type ProcessState } from '../../../../../src/base/interfaces/index.ts';
-import { caveatOf } from '../../../../../src/base/lib/index.ts';
 import { host } from './simulated-host.ts';
 
 async function setUp(state: ProcessState = 'running') {
@@ -13,7 +12,8 @@ async function setUp(state: ProcessState = 'running') {
   await made.settle();
   const mirror = () => {
     const { status, output } = made.check(made.ids[0]!, 'health')!;
-    return { status, caveat: caveatOf(output), cause: output.split('\n')[0] };
+    const caveat = made.backend.details.get(`service:${made.ids[0]!}:health`)?.caveat;
+    return { status, caveat, cause: output.split('\n')[0] };
   };
   /** As during `docker cp`, only the requests for this container fail. */
   const lock = () =>
@@ -27,7 +27,7 @@ const failed = { status: 'critical', caveat: undefined, cause: expect.stringCont
 describe.each(['running', 'unknown'] as const)('with a process whose state is %s', (state) => {
   test('a mirror says when an outage began, and keeps its status beyond its TTL', async () => {
     const { made, mirror } = await setUp(state);
-    const sinceMs = Math.floor(made.clock.wallMs() / 1000) * 1000;
+    const sinceMs = made.clock.wallMs();
     made.engine.down();
     await made.settle(90 * 60_000);
     expect(mirror()).toEqual({ ...verified, caveat: { kind: 'unverified', sinceMs } });

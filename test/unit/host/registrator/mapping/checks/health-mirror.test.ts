@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
-import { healthStartingNote, nsPerMs } from '../../../../../../src/base/lib/index.ts';
+import { nsPerMs } from '../../../../../../src/base/lib/index.ts';
 import { nextHealthOutputMs } from '../../../../../../src/host/registrator/mapping/checks/health-mirror.ts';
 import { inspectOf, map } from '../../../../../helpers/components/registrator.ts';
+
+const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
 test.each([
   ['unhealthy', 10_000, 50_000],

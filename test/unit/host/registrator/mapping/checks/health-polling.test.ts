@@ -1,9 +1,11 @@
 // Tests when the health of a container is read again although the engine sends no event.
 import { expect, test } from 'vitest';
-import { healthStartingNote, nsPerMs } from '../../../../../../src/base/lib/index.ts';
+import { nsPerMs } from '../../../../../../src/base/lib/index.ts';
 import { withRestoredHealth } from '../../../../../../src/host/registrator/index.ts';
 import { nextHealthOutputMs } from '../../../../../../src/host/registrator/mapping/checks/health-mirror.ts';
 import { mapSetup, web } from '../support.ts';
+
+const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
 const StartedAt = '2026-01-01T00:00:00Z';
 /** Docker reports a container as unhealthy after a pause, although no probe has failed. */
