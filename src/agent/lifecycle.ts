@@ -136,10 +136,6 @@ export class AgentLifecycle {
     this.#exited = new Promise((resolve) => (this.#resolveExit = resolve));
   }
 
-  get isStopping(): boolean {
-    return this.#stopping;
-  }
-
   /** Makes {@link run} stop all components and return. */
   exit(code: number): void {
     this.#stopping = true;

@@ -114,7 +114,6 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     };
     await up(services);
     await putKey();
-    expect(await inside('a', 'ls /consul/data')).not.toContain('disposable-peers');
     await compose('down');
     await up(services, '10.86.1.0/24');
     await expectKey();
@@ -124,134 +123,30 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
   describe('three servers without their own volumes', () => {
     const command = 'agent -server -bootstrap-expect=3';
     const volumes = ['data-a:/consul/data'];
-    const sharing = {
-      image: 'portolan',
-      command: `${command} -retry-join=a -retry-join=b -retry-interval=1s`,
-      volumes,
-    };
     const joining = { image: 'portolan', command: `${command} -join=a` };
     const firstWithVolume = { a: { image: compat, command, volumes }, b: joining, c: joining };
     const expectThreeVoters = (): Promise<void> =>
       expect.poll(() => inside('a', 'portolan operator raft list-peers | grep -c true'), pollOptions).toBe('3');
 
-    test.each([
-      ['share one', { a: sharing, b: sharing, c: sharing }],
-      ['have one only on the first', firstWithVolume],
-    ])('elect a leader after each down and up if they %s, and keep its state', async (_, services) => {
-      for (let start = 0; start < 3; start++) {
-        if (start > 0) await compose('down');
-        await up(services);
-        await putKey();
-        await expectThreeVoters();
-      }
-      expect(await logOf('a')).toContain('The mount has the state of an earlier cluster');
-      expect(await inside('a', 'grep -rl kept /consul/data/raft/log')).not.toBe('');
-    });
-
-    /** Waits until `doctor`, which must succeed, prints a command, and runs that command. */
-    async function pasteAdvice(pattern: RegExp): Promise<string> {
-      let report = '';
-      const read = async (): Promise<string> => (report = await inside('a', 'portolan doctor -metadata=never'));
-      await expect.poll(read, pollOptions).toMatch(pattern);
-      runCommandIn(report, pattern);
-      return report;
-    }
-
-    function runCommandIn(report: string, pattern: RegExp): void {
-      const command = pattern.exec(report)![0].replace('CONTAINER', 'test-a-1');
-      execFileSync('sh', ['-c', command], { cwd: folder, env: { ...process.env, DOCKER_HOST: build.engine.host } });
-    }
-
-    test('are warned, and get their key back and keep it by following the advice', async () => {
+    test('wait after down and up, and get their key back by following the advice of doctor', async () => {
       await up(firstWithVolume);
       await putKey();
-      await expect.poll(() => inside('b', 'portolan doctor -metadata=never'), pollOptions).toContain('Too few servers');
+      await expectThreeVoters();
       await compose('down');
       await up(firstWithVolume);
-      await pasteAdvice(/docker exec -u .*peers\.json'/);
-      await compose('down');
-      await up(firstWithVolume, '10.86.1.0/24');
-      await expectKey();
-      await expect.poll(() => request('status/peers'), pollOptions).toMatch(/^\[("10\.86\.1\.\d+:8300",?){3}\]$/);
+      const pattern = /echo '.*peers\.json/;
+      let report = '';
+      const doctor = async (): Promise<string> =>
+        (report = await inside('a', 'portolan doctor -metadata=never; echo "exit $?"'));
+      await expect.poll(doctor, pollOptions).toMatch(pattern);
+      expect(report).toMatch(/exit 1$/);
+      await expect(request('kv/key', '-XPUT -dnew')).rejects.toThrow('500');
 
-      const report = await pasteAdvice(/docker exec [^"]*snapshot save[^"]*/);
-      const withVolumes = {
-        a: { ...firstWithVolume.a, volumes: ['./new:/consul/data'] },
-        b: { ...joining, volumes: ['data-b:/consul/data'] },
-        c: { ...joining, volumes: ['data-c:/consul/data'] },
-      };
-      await compose('down');
-      await up(withVolumes);
+      const command = pattern.exec(report)![0].replace('CONTAINER', 'test-a-1');
+      execFileSync('sh', ['-c', command], { env: { ...process.env, DOCKER_HOST: build.engine.host } });
+      await compose('restart', 'a');
+      await expectKey();
       await expectThreeVoters();
-      runCommandIn(report, /docker exec [^"]*snapshot restore[^"]*/);
-      await compose('down');
-      await up(withVolumes);
-      await expectKey();
-      expect(await logOf('a')).not.toContain('data_directory_unused');
-    });
-
-    describe('a server that restarts itself has the configuration of its first start, also after a reload', () => {
-      const portolan = (...args: string[]): Buffer =>
-        execFileSync(process.execPath, [join(repository, 'dist/portolan.js'), ...args], { cwd: folder });
-      const read = (name: string): string => readFileSync(join(folder, 'secrets', name), 'utf8').trim();
-      const meta = (name: string): string => JSON.stringify({ node_meta: { [name]: 'set' } });
-      const agent = `exec portolan-entrypoint agent -node=a -node-meta=flag:set -hcl '${meta('hcl')}' -config-file=/tmp/pipe.json`;
-      const prepare = `echo '${meta('file')}' >/consul/config/file.json; mkfifo /tmp/pipe.json; echo '${meta('pipe')}' >/tmp/pipe.json &`;
-
-      async function compareStarts(script: string): Promise<void> {
-        portolan('cluster', 'init', 'secrets');
-        const secret = read('server.secret');
-        const other = { image: 'portolan', command: 'agent -join=a', environment: { PORTOLAN_CLUSTER_SECRET: secret } };
-        const environment = { SECRET: secret, PORTOLAN_LOCAL_CONFIG: meta('variable') };
-        const command = ['bash', '-c', `${prepare} ${script}`.split('$').join('$$')];
-        const networks = { default: { ipv4_address: '10.86.0.100' } };
-        const services = { a: { image: 'portolan', command, environment, volumes, networks }, b: other, c: other };
-        const asAdmin = `-H 'X-Consul-Token: ${read('admin.token')}'`;
-        const settings = async (): Promise<object> => {
-          await expect.poll(() => request('kv/key', `${asAdmin} -XPUT`), pollOptions).toBe('true');
-          await expect(request('kv/key', '-XPUT')).rejects.toThrow('403');
-          // The description of the installation has the container's ID, which changes when it is recreated.
-          const self = (await request('agent/self', asAdmin)).replace(/("container": ?")[0-9a-f]{12}"/, '$1ID"');
-          const { DebugConfig } = JSON.parse(self) as { DebugConfig: object };
-          const ofThisStart = /^(dataDir|nodeId|join\.retry|retryJoinLan)$/i;
-          return Object.fromEntries(Object.entries(DebugConfig).filter(([key]) => !ofThisStart.test(key)));
-        };
-        await up(services);
-        const first = await settings();
-        for (const name of ['flag', 'hcl', 'file', 'pipe', 'variable'])
-          expect(JSON.stringify(first)).toContain(`${name}":"set"`);
-        await expect.poll(() => inside('a', 'wc -l </consul/data/disposable-peers'), pollOptions).toBe('2');
-        await compose('down');
-
-        await compose('up', '-d', 'a');
-        await expect.poll(() => logOf('a'), pollOptions).toContain('agent running');
-        await inside('a', 'mv /consul/config/file.json /tmp');
-        await compose('up', '-d');
-        await expect.poll(() => logOf('a'), pollOptions).toContain('an earlier cluster');
-        expect(await settings()).toEqual(first);
-        await inside('a', 'mv /tmp/file.json /consul/config');
-        await request('agent/reload', `${asAdmin} -XPUT`);
-        expect(await settings()).toEqual(first);
-        expect(await logOf('a')).not.toMatch(/Gossip: false|only after a restart/);
-      }
-
-      test.each([
-        ['a variable', `PORTOLAN_CLUSTER_SECRET=$SECRET ${agent}`],
-        ['a file', `echo "$SECRET" >/tmp/secret; PORTOLAN_CLUSTER_SECRET_FILE=/tmp/secret ${agent}`],
-        ['a pipe', `${agent} -cluster-secret-file=<(echo "$SECRET")`],
-      ])('with the secret in %s', (_, script) => compareStarts(script));
-
-      test('with a gossip key that is only in its volume', async () => {
-        const encrypt = `-encrypt=${portolan('keygen').toString().trim()}`;
-        const other = { ...joining, command: `${joining.command} ${encrypt}` };
-        await up({ a: { ...firstWithVolume.a, command: `${command} ${encrypt}` }, b: other, c: other });
-        await expectThreeVoters();
-        await expect.poll(() => inside('a', 'wc -l </consul/data/disposable-peers'), pollOptions).toBe('2');
-        await compose('down');
-        await up({ a: firstWithVolume.a, b: other, c: other });
-        await putKey();
-        expect(await logOf('a')).toContain('an earlier cluster');
-      });
     });
 
     test('keep their key after a restart, and after the server with the volume is created again', async () => {
@@ -263,8 +158,6 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       await compose('rm', '--stop', '--force', '--volumes', 'a');
       await up({ ...firstWithVolume, a: { ...firstWithVolume.a, command: `${command} -retry-join=b` } });
       await expectKey();
-      const warnings = (await logOf('a')).match(/.*data_directory_unused.*/g);
-      expect(warnings).toEqual([expect.stringContaining('Too few servers have their own volume')]);
     });
   });
 

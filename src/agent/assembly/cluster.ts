@@ -347,7 +347,6 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         tls: { client: tlsClient, server: settings.tlsFiles.cert === '' ? null : createTlsServer(tlsSettings) },
         ca: () => settings.tlsFiles.ca,
         disk: config.devMode || config.dataDir === null ? undefined : nodeDisk(config.dataDir),
-        storage: context.storage,
         onClusterChange: cacheGeneration.clusterChanged,
         onFailure: fail,
       })

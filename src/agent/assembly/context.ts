@@ -1,7 +1,6 @@
 /** Creates the objects that all agent components share: telemetry, the data directory and the node's identity. */
 import { type Config, isEcsTaskSidecar } from '../../base/config/index.ts';
 import { runsInContainer } from '../../host/address/index.ts';
-import type { ServerStorage } from '../../cluster/server/index.ts';
 import { EcsTaskEngine, type ProbeDeps } from '../../host/environment/index.ts';
 import { HostModel } from '../../host/host-model/index.ts';
 import type {
@@ -48,7 +47,6 @@ export interface ProcessContext {
   readonly log: LogSystem;
   readonly logger: Logger;
   readonly lifecycle: AgentLifecycle;
-  readonly storage?: ServerStorage;
   /** The ports that `portolan-compat` has opened before it loaded the agent. */
   readonly heldPorts?: HeldPorts | undefined;
 }

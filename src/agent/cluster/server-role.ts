@@ -37,7 +37,7 @@ import {
   serverMethods,
   serveSnapshot,
 } from '../../cluster/rpc/index.ts';
-import { createServer, LanServers, MemoryLog, type ServerStorage } from '../../cluster/server/index.ts';
+import { createServer, LanServers, MemoryLog } from '../../cluster/server/index.ts';
 import { bootstrapEntries } from './bootstrap-entries.ts';
 import { StateStore } from '../../cluster/state/index.ts';
 import type { MemoryMonitor } from '../problems/memory-monitor.ts';
@@ -58,7 +58,6 @@ interface ServerRoleOptions {
   /** Returns the current limits, which a reload can change. */
   readonly limits: () => Config['limits'];
   readonly nodeId: string;
-  readonly storage?: ServerStorage | undefined;
   /** The address that this server advertises. */
   readonly address: string;
   /** The RPC port that this server advertises. Behind NAT, it may differ from the bound port. */
@@ -148,7 +147,6 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     problems: options.problems,
     memory: options.memory,
     disk: options.disk,
-    storage: options.storage,
     lan,
     store,
     log: backing.log,

@@ -150,10 +150,7 @@ const kinds = {
     isAdvisory: true,
     isListedSeparately: true,
   },
-  /**
-   * The agent's container has a mounted data directory that does not get its state. The subject is the directory. Without
-   * a subject, too few servers have such a directory.
-   */
+  /** The agent's container has a mounted data directory that does not get its state. The subject is the directory. */
   data_directory_unused: {
     title: 'Mounted data directory is not used',
     severity: 'warning',

@@ -18,7 +18,7 @@ import {
   replacedFileCode,
   votersOf,
 } from '../raft/index.ts';
-import { isAlive, type LanServers, raftAddress } from './lan-servers.ts';
+import { isAlive, type LanServers, raftAddress, raftId } from './lan-servers.ts';
 import { separateClustersRemedy } from './leader/foreign-server-detection.ts';
 import {
   type DamageContext,
@@ -30,6 +30,7 @@ import {
   replacedLogAdvice,
   unsavedStateAdvice,
 } from './raft-damage-problems.ts';
+import { replacedVotersRemedy } from './replaced-voters-remedy.ts';
 
 /** The interval between updates, in ms. Changes of the leader and the disk are reported at once. */
 const updateIntervalMs = 2_000;
@@ -276,10 +277,24 @@ export class RaftProblems {
       cause:
         `This server can reach ${reachable} of the ${voters.length} voters, including itself, and an election needs ` +
         `${quorum}. Unavailable: ${unreachable.join('; ')}.`,
-      remedy:
-        'Start the unavailable servers or fix the reported errors. If a majority of the servers is permanently lost, ' +
-        `${this.#recoveryStep('recover with raft/peers.json, as described in raft/peers.info in the data directory')}.`,
+      remedy: this.#noQuorumRemedy(peerFailures),
     };
+  }
+
+  /** A recovery during a network partition would split the cluster, so only new servers cause its command to be printed. */
+  #noQuorumRemedy(peerFailures: RaftHealth['peerFailures']): string {
+    const { node, lan } = this.#options;
+    const knownIds = new Set(node.electorate.Servers.map(({ ID }) => ID));
+    const newServers = lan.all.filter((server) => isAlive(server) && !knownIds.has(raftId(server)));
+    if (newServers.length > 0 && node.lastIndex > 0) {
+      const remaining = votersOf(node.electorate).filter(({ ID }) => !peerFailures.has(ID));
+      const names = newServers.map(({ name }) => name);
+      return replacedVotersRemedy(names, remaining, this.#damageContext);
+    }
+    return (
+      'Start the unavailable servers or fix the reported errors. If a majority of the servers is permanently lost, ' +
+      `${this.#recoveryStep('recover with raft/peers.json, as described in raft/peers.info in the data directory')}.`
+    );
   }
 
   /** A server that has lost its whole log has no state from which `peers.json` could recover. */
@@ -312,7 +327,7 @@ export class RaftProblems {
         cause: `This server is not bootstrapped, and no leader has added it to a cluster, although ${alive.length} servers have joined.`,
         remedy:
           `Check that no firewall blocks TCP connections between the servers (${alive.map(raftAddress).join(', ')}), ` +
-          'and check the problems that the other servers report.',
+          'and run "portolan doctor" on the others, because one of them may have the data of an earlier cluster.',
       };
     }
     return {

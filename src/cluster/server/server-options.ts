@@ -21,30 +21,6 @@ import type { BroadcastEvent } from './endpoints/user-event.ts';
 import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
 
-/** What the agent in a container knows about its data directory. */
-export interface ServerStorage {
-  /** A disposable directory is lost with the container. */
-  readonly kind: 'disposable' | 'lasting';
-  /** The saved IDs of the other servers that have stated that their directories are disposable. */
-  readonly disposablePeers?:
-    | { readonly ids: readonly string[]; save(ids: readonly string[]): Promise<void> }
-    | undefined;
-  /**
-   * Called if empty servers have replaced all other voters of the stored cluster. It is set only if the agent could start
-   * again without its stored state.
-   */
-  readonly onClusterReplaced?: ((replacement: ClusterReplacement) => void) | undefined;
-  /** Called periodically with whether some voters have lasting directories, but no majority. */
-  readonly onVolumesCounted?: ((areTooFew: boolean) => void) | undefined;
-}
-
-export interface ClusterReplacement {
-  /** The gossip addresses of the empty servers. */
-  readonly addresses: readonly string[];
-  /** Whether each of the former voters had a disposable directory. Otherwise, they may still return. */
-  readonly arePeersLost: boolean;
-}
-
 export interface ServerOptions {
   readonly datacenter: string;
   /** The datacenter where global data is written (`primary_datacenter`). Defaults to this datacenter. */
@@ -107,7 +83,6 @@ export interface ServerOptions {
   readonly files?: FileStore;
   /** The data directory, into which a restore unpacks its archive. Without it, the archive is unpacked in memory. */
   readonly disk?: Disk | undefined;
-  readonly storage?: ServerStorage | undefined;
   /** Decides whether writes and restores fit into memory. Without it, all are accepted. */
   readonly memory?: MemoryGuard;
   /** The wait time of a blocking query that specifies none, in ms. The default is 5 min. */

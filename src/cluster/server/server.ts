@@ -39,18 +39,17 @@ import { Bootstrapper } from './leader/bootstrapper.ts';
 import { BackgroundTasks } from './leader/background-tasks.ts';
 import { Leadership } from './leader/leadership.ts';
 import { clusterCheckTimeoutMs, ForeignServerDetection } from './leader/foreign-server-detection.ts';
-import { watchPeers } from './leader/replaced-cluster-detection.ts';
 import { ServerVerifier } from './leader/server-verifier.ts';
 import { LockDelays } from './lock-delays.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
 import { describePrimaryFailure } from './primary/errors.ts';
 import { resolutionFailure, createPrimaryTokenResolver } from './primary/token-resolver.ts';
 import { Replication } from './replication/index.ts';
-import type { ServerOptions, ServerStorage } from './server-options.ts';
+import type { ServerOptions } from './server-options.ts';
 import { ServerSnapshots, type Snapshots } from './snapshots.ts';
 import { standaloneMembers } from './standalone-members.ts';
 
-export type { ServerOptions, ServerStorage };
+export type { ServerOptions };
 
 /** The handlers of the RPC port (8300), which are passed to `createRpcServer` and `serveSnapshot`. */
 interface ServerRpc {
@@ -136,8 +135,7 @@ export function createServer(options: ServerOptions): Server {
     // The address is taken from this server's own member, because the others know it in that notation.
     const member = lan.named(options.nodeName);
     const address = member === undefined ? self.address : raftAddress(member);
-    const { storage } = options;
-    return { ID: nodeId, Address: address, Leaving: isLeaving, ...(storage && { Storage: storage.kind }) };
+    return { ID: nodeId, Address: address, Leaving: isLeaving };
   };
 
   let isLeaving = false;
@@ -295,12 +293,9 @@ export function createServer(options: ServerOptions): Server {
     onRestored: () => leadership.reestablish(),
   });
 
-  const stopping = new AbortController();
-
   const stop = (reason: CallError): void => {
     if (stopped !== undefined) return;
     stopped = reason;
-    stopping.abort(reason);
     bootstrapper.stop();
     verifier.stop();
     foreignServers.stop();
@@ -350,9 +345,6 @@ export function createServer(options: ServerOptions): Server {
       if (cluster !== undefined) {
         verifier.start();
         foreignServers.start();
-        const { storage, bootstrapExpect = 0 } = options;
-        const deps = { nodeId, log, lan, statusOf, callServer, clock };
-        if (storage !== undefined) watchPeers({ ...deps, storage, bootstrapExpect, members }, stopping.signal);
       }
       void bootstrapper.attempt();
       await leadership.start();

@@ -57,23 +57,3 @@ test('the first certificate and CA of a server require a restart, but replacing 
   expect(await needsRestart(load('first'))).toEqual(['ca_file', 'cert_file', 'key_file']);
   expect(await needsRestart(loadFiles('old.pem'))).toEqual([]);
 });
-
-test('a restart keeps the settings of the first start and what a reload has applied', async () => {
-  const loadText = (hcl: string): LoadedConfig =>
-    loadConfig({ flags: { dev: true, hcl: [hcl] }, files: [], host: { hostname: 'box', interfaces: [] } });
-  const first = loadText('acl { enabled = true tokens { agent = "old" } }');
-  const settings = new CurrentConfig(first, function* () {
-    yield;
-    return loadText('acl { tokens { agent = "new" } } service { name = "web" }');
-  });
-  expect(settings.forStart(null, []).config).toEqual(first.config);
-  settings.apply(await settings.readNext(new BusyClock()));
-  const restarted = settings.forStart('/other', ['10.0.0.2:8301']);
-  expect(restarted.config).toMatchObject({
-    acl: { enabled: true, tokens: { agent: 'new' } },
-    services: settings.config.services,
-    dataDir: '/other',
-    join: { retry: ['10.0.0.2:8301'] },
-  });
-  expect((await restarted.readNext(new BusyClock())).needsRestart).toEqual(['acl.enabled']);
-});

@@ -81,12 +81,3 @@ export function inMemoryProblem(directory: string): ProblemReport {
     remedy: 'To keep them, use the command: agent -server -bootstrap-expect=1 -ui -client=0.0.0.0',
   };
 }
-
-/** It has no code of its own, because `doctor` and an upgrade fail for a code that their version does not know. */
-export const tooFewVolumesProblem = {
-  code: 'data_directory_unused',
-  title: 'Too few servers have their own volume',
-  cause:
-    'A server stores its state in a volume, but a majority of the voters must do so. The others lose their state with their containers, so after "docker compose down" the cluster starts without its data or elects no leader.',
-  remedy: `To keep the data, ${snapshotSteps}`,
-} as const satisfies ProblemReport;

@@ -22,7 +22,6 @@ export const serverStats = record<ServerStats>({
   ID: optOmitEmpty(str),
   Address: optOmitEmpty(str),
   Leaving: optOmitEmpty(bool),
-  Storage: optOmitEmpty(str),
 });
 
 export const autopilotConfig = record<AutopilotConfig>({

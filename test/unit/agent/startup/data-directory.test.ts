@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { recordAbandonment, recordDisposablePeers } from '../../../../src/agent/startup/data-directory/abandonment.ts';
 import type { ImageLayout } from '../../../../src/agent/startup/data-directory/image-layout.ts';
 import { acquireDataDirectory, type DataDirectory } from '../../../../src/agent/assembly/data-directory.ts';
 import type { AgentFlags } from '../../../../src/base/config/index.ts';
@@ -142,28 +141,6 @@ test('a development agent reports that the mount does not keep its keys', async 
   expect((await start({ dev: true })).problems).toMatchObject([{ cause: expect.stringContaining('in memory') }]);
 });
 
-test('only a new container that has selected the mount by itself may abandon it', async () => {
-  const image = container();
-  const first = await start({}, image);
-  first.lock?.release();
-  const restarted = await start({}, image);
-  restarted.lock?.release();
-  const explicit = await start({ 'data-dir': mounted });
-  expect([first, restarted, explicit].map(({ mayBeAbandoned }) => mayBeAbandoned)).toEqual([true, false, false]);
-});
-
-test('a mount knows only the disposable peers that its server has recorded', async () => {
-  const first = await start();
-  first.lock?.release();
-  await recordDisposablePeers(mounted, ['first-id', 'second-id']);
-  expect([first.disposablePeers, (await start()).disposablePeers]).toEqual([[], ['first-id', 'second-id']]);
-});
-
-test('only a directory that is lost with its container is disposable', async () => {
-  const directories = [await start(), await start(), await start({}, container('/srv/portolan'))];
-  expect(directories.map(({ isDisposable }) => isDisposable)).toEqual([false, true, false]);
-});
-
 test('a second agent changes nothing in a mount, which its owner then uses again', async () => {
   const owner = await start();
   create(mounted, 'raft/log/segment');
@@ -174,11 +151,15 @@ test('a second agent changes nothing in a mount, which its owner then uses again
   expect(await start()).toMatchObject(usesMount());
 });
 
-describe('the state of a cluster that no longer exists', () => {
+describe('the state that an earlier release has abandoned', () => {
   beforeEach(async () => {
     await startAndStop({});
     create(mounted, 'raft/log/segment');
-    recordAbandonment(mounted);
+    const files = ['log', 'log/segment'].map((name) => {
+      const { size, mtimeMs } = statSync(join(mounted, 'raft', name));
+      return { name, size, mtimeMs };
+    });
+    writeFileSync(join(mounted, 'abandoned.json'), JSON.stringify(files));
   });
 
   test('is used only if it is selected explicitly', async () => {
