@@ -139,6 +139,9 @@ esac
 
 if [ "${1:-}" = agent ]; then
   shift
+  # The file of the image's default command must precede the user's files, which then override it.
+  single_server=''
+  [ "${1:-}" != -config-file=/portolan/defaults/single-server.json ] || { single_server=$1 && shift; }
   [ "${PORTOLAN_STAY_OUT_AFTER_LEAVE:-}" != true ] || stay_out_after_leave
   [ "${PORTOLAN_KEEP_LOOPBACK:-}" != true ] || set -- -hcl 'addresses { keep_loopback = true }' "$@"
   [ "${PORTOLAN_RESIDENT_CHECK_SHELL:-}" != true ] || set -- -hcl 'performance { resident_check_shell = true }' "$@"
@@ -190,7 +193,7 @@ if [ "${1:-}" = agent ]; then
   esac
   # A server does not leave the cluster on `docker stop`, but the stop is still a success.
   export PORTOLAN_EXIT_ZERO_ON_STOP="${PORTOLAN_EXIT_ZERO_ON_STOP:-unless-configured}"
-  set -- -config-file /portolan/defaults/image.json "$@"
+  set -- -config-file /portolan/defaults/image.json ${single_server:+"$single_server"} "$@"
   if [ "${PORTOLAN_COMPAT:-}" = true ] && [ "$(id -u)" = 0 ] && [ -z "${CONSUL_DISABLE_PERM_MGMT+set}" ]; then
     exec portolan-compat-agent "$@"
   fi

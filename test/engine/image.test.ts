@@ -5,7 +5,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason, type TestEngine } from '../helpers/engine/dockerd.ts';
@@ -90,7 +90,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.run('--name', 'hardened', ...hardened, ...quickStart, ...socketFlags, 'portolan');
     await waitForHealthy('hardened');
     const processes = await inside('hardened', 'ps', '-o', 'pid,args');
-    expect(processes).toMatch(/^ +1 tini -- portolan-entrypoint agent -dev -client 0\.0\.0\.0$/m);
+    expect(processes).toMatch(/^ +1 tini -- portolan-entrypoint agent \S+single-server\.json -client 0\.0\.0\.0$/m);
     const pid = /^ *(\d+) (?:\S+ )?node .*portolan\.cjs agent /m.exec(processes)?.[1];
     for (const each of ['1', pid]) {
       const status = await inside('hardened', 'cat', `/proc/${each}/status`);
@@ -104,6 +104,45 @@ describe.skipIf(skip)('the image', () => {
     await expect(inside('hardened', 'touch', '/usr/local/lib/portolan/x')).rejects.toThrow('Read-only file system');
     const output = await waitForLog('hardened', 'connected to the Docker daemon');
     expect(output.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
+  });
+
+  test('the default command serves the web UI, opens only its API ports, and keeps its name and keys', async () => {
+    const options = ['--name', 'default', ...hardened, ...quickStart, '-v', 'default:/portolan/data'];
+    await engine.run(...options, 'portolan');
+    await waitForCatalog('default');
+    await inside('default', 'portolan', 'kv', 'put', 'key', 'kept');
+    expect(await inside('default', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8500/ui/')).toContain('<title>');
+    const listeners = (await inside('default', 'busybox', 'netstat', '-lntu')).match(/(?<= )\S+:\d+(?= )/g) ?? [];
+    const open = listeners.filter((address) => !address.startsWith('127.'));
+    expect(open.sort()).toEqual(['0.0.0.0:8500', '0.0.0.0:8600', '0.0.0.0:8600']);
+    // A missing Docker socket is no problem.
+    await inside('default', 'portolan', 'doctor', '-metadata=never');
+    await engine.docker('rm', '-f', 'default');
+
+    await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
+    await engine.run(...options, ...socketFlags, 'portolan');
+    await waitForLog('default', /registered: service=\S+:web:80/);
+    await waitForCatalog('default');
+    expect(await inside('default', 'portolan', 'kv', 'get', 'key')).toBe('kept');
+    expect(await api('default', '/v1/catalog/nodes')).toMatchObject([{ Node: 'portolan' }]);
+    await engine.docker('stop', '-t', stopLimitS, 'default');
+    expect(await inspect('default', '{{.State.ExitCode}}')).toBe('0');
+    await engine.docker('rm', '-fv', 'default', 'web');
+  });
+
+  test("the user's files and variables override the settings of the default command", async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'portolan-image-'));
+    onTestFinished(() => rm(dir, { recursive: true, force: true }));
+    await chmod(dir, 0o755);
+    await writeFile(join(dir, 'own.hcl'), 'node_name = "own"\nui = false\nregistrator { enabled = false }');
+    const own = ['-v', `${dir}:/portolan/config:ro`, '-e', 'PORTOLAN_BIND_INTERFACE=eth0'];
+    const id = await engine.run(...hardened, ...socketFlags, ...own, 'portolan');
+    await waitForCatalog(id);
+    const address = await inspect(id, '{{.NetworkSettings.Networks.bridge.IPAddress}}');
+    expect(await api(id, '/v1/catalog/nodes')).toMatchObject([{ Node: 'own', Address: address }]);
+    await expect(inside(id, 'wget', '-q', '-O', '-', 'http://127.0.0.1:8500/ui/')).rejects.toThrow('404');
+    expect(await log(id)).not.toContain('connected to the Docker daemon');
+    await engine.docker('rm', '-fv', id);
   });
 
   test("the code cache has the code of a secured client agent, and the build's secrets are gone", async () => {

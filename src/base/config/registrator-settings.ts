@@ -7,7 +7,8 @@ import { registratorKeys } from './keys/registrator.ts';
 
 /** The rows whose fields are part of {@link RegistratorConfig}, each with its key and the name of its field. */
 export const registratorSettings = Object.entries<Key>(registratorKeys).flatMap(([key, row]) => {
-  const [[block], field] = splitPath(row.field!);
+  if (row.field === undefined) return [];
+  const [[block], field] = splitPath(row.field);
   return block === 'registrator' && !row.isComputed ? [{ ...row, key, field: field as keyof RegistratorConfig }] : [];
 });
 
