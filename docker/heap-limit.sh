@@ -1,5 +1,8 @@
 # Computes the agent's heap limit before Node.js starts. Otherwise the agent starts Node.js a second time to apply it.
 # portolan.sh sources this file. It follows src/platform/runtime/memory-limits.ts and cgroup-memory.ts.
+#
+# Node.js's option --max-old-space-size-percentage cannot replace this file. With cgroup v1, it takes a memory reservation
+# for the limit, and it cannot subtract a fixed amount. The agent would have to start Node.js again to correct both.
 
 # Lowers `available` to a limit in bytes. Other values, such as "max", have no effect.
 apply_limit() {
