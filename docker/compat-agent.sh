@@ -57,14 +57,14 @@ take_ownership() {
 # A custom image may have this script without that file.
 library_file=/usr/local/lib/portolan/data-directory.sh
 if ! directory=$([ -r $library_file ] && . $library_file && print_directory "$@"); then
-  # This fails for the data of a Consul server, before any owner has changed.
+  # This fails for the data of a Consul server, or a mount that a server may not use, before any owner has changed.
   directory=$(portolan agent -print-data-dir "$@")
   # The output is not a path if the agent has no data directory or prints its help.
   case $directory in /*) ;; *) directory=$default_directory ;; esac
 fi
 [ -d "$directory" ] || mkdir -p "$directory"
 
-# The agent falls back to the default directory if another agent has locked the mounted one.
+# The default directory gets a copy of the owner record. A client also uses it if another agent has locked the mounted one.
 spare_directory=$default_directory
 [ -d "$spare_directory" ] && ! has_entries "$spare_directory" || spare_directory=''
 

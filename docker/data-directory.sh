@@ -1,6 +1,10 @@
 # Finds the agent's data directory without starting Node.js, where that is possible with certainty. compat-agent.sh
 # sources this file, provides `default_directory`, `has_entries` and `print_sole_owner`, and asks the agent in all other
 # cases. It follows src/agent/startup/data-directory/selection.ts.
+#
+# The agent cannot change the owner and drop root by itself, because Node.js loses every capability when it changes its
+# user. It could then not open port 53 on the host's network after its start, as container DNS does, and its init process
+# would remain root. Asking the agent before each start would start Node.js twice.
 
 defaults_file=/portolan/defaults/data-dir.json
 
@@ -14,19 +18,31 @@ may_set_directory() {
   case $1 in *[dD][iI][rR]* | *\\*) ;; *) return 1 ;; esac
 }
 
-# Tests a configuration file in the same way. A pipe is left unread.
-file_may_set_directory() {
-  [ -f "$1" ] && [ -r "$1" ] || return 0
-  while read -r line || [ -n "$line" ]; do
-    ! may_set_directory "$line" || return 0
-  done <"$1"
+# Succeeds if a line of a configuration may set `data_dir` to a mount other than the default directory.
+may_name_mount() {
+  case $1 in *[aA]_[dD][iI][rR]*/*) ;; *[aA]_[dD][iI][rR]*) return 0 ;; *) return 1 ;; esac
+  while read -r _ _ _ _ target _; do
+    case $target in / | "$default_directory") continue ;; esac
+    # Only the part before an escaped character is compared.
+    case $1 in *"${target%%\\*}"*) return 0 ;; esac
+  done </proc/self/mountinfo
   return 1
 }
 
-source_may_set_directory() {
-  [ -d "$1" ] || { file_may_set_directory "$1"; return; }
-  for file in "$1"/* "$1"/.*; do
-    [ -d "$file" ] || [ ! -e "$file" ] || ! file_may_set_directory "$file" || return 0
+# Succeeds if the function $1 does for a line of the configuration file $2. A pipe is left unread, and counts as a match.
+file_matches() {
+  [ -f "$2" ] && [ -r "$2" ] || return 0
+  while read -r line || [ -n "$line" ]; do
+    ! "$1" "$line" || return 0
+  done <"$2"
+  return 1
+}
+
+# Applies `file_matches` to a file, or to the files of a directory.
+source_matches() {
+  [ -d "$2" ] || { file_matches "$@"; return; }
+  for file in "$2"/* "$2"/.*; do
+    [ -d "$file" ] || [ ! -e "$file" ] || ! file_matches "$1" "$file" || return 0
   done
   return 1
 }
@@ -47,10 +63,12 @@ apply_flag() {
       esac
       ;;
     config-file | config-dir)
-      # The file with the default overrides all earlier files.
+      # The file with the default overrides all earlier files, but a server prefers a mounted directory that they name.
       if [ "$1=$2" = "config-file=$defaults_file" ]; then
         default_applies=true
-      elif $default_applies && source_may_set_directory "$2"; then
+      elif ! $default_applies; then
+        ! source_matches may_name_mount "$2" || may_have_other_mount=true
+      elif source_matches may_set_directory "$2"; then
         default_applies=false
       fi
       ;;
@@ -59,7 +77,7 @@ apply_flag() {
 
 # Sets `flag_directory` to the value of -data-dir, and `default_applies` to whether no file overrides the default.
 read_flags() {
-  flag_directory='' default_applies=false
+  flag_directory='' default_applies=false may_have_other_mount=false
   while [ $# != 0 ]; do
     case $1 in -[a-z]* | --[a-z]*) ;; *) return 1 ;; esac
     flag=${1#-}
@@ -116,9 +134,10 @@ choose_directory() {
   is_plain_path "$mounted" || return 1
   read_mounts "$mounted"
   directory=$default_directory
-  $is_mounted || return 0
+  $is_mounted || $may_have_other_mount || return 0
   [ -n "$default_source" ] && [ -r "$default_directory" ] && [ -x "$default_directory" ] || return 1
   is_anonymous_volume "$default_source" && ! has_entries "$default_directory" owner.json || return 0
+  $is_mounted || return 1
 
   directory=$mounted
   [ -d "$mounted" ] && [ -w "$mounted" ] && [ ! -e "$mounted/abandoned.json" ] || return 1

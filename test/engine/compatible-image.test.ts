@@ -60,6 +60,7 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
   }
 
   test.each([
+    ['the default command', { volumes: ['data-a:/portolan/data'] }],
     ['a volume and a read-only root', { command: server, volumes: ['data-a:/consul/data'], read_only: true }],
     ['a volume at /consul and the word consul', { command: `consul ${server}`, volumes: ['data-a:/consul'] }],
     ['a shell', { command: `sh -c "consul ${server} -data-dir=/consul/data"`, volumes: ['data-a:/consul/data'] }],
@@ -72,6 +73,10 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
       { image: compat, command: `/bin/sh -c "true && consul ${server}"`, volumes: ['./data:/consul'] },
     ],
     [
+      "data_dir in a file and root's directory there",
+      { image: compat, command: server, volumes: ['./config:/consul/config:ro', './data:/var/lib/consul'] },
+    ],
+    [
       'the entry point consul and data_dir in a file',
       {
         image: compat,
@@ -80,11 +85,13 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
         volumes: ['./config:/config:ro', 'data-a:/var/lib/consul'],
       },
     ],
-  ])('with %s, an unprivileged agent keeps a key through down and up', async (_, service) => {
+  ])('with %s, an unprivileged agent keeps a key through a restart, down and up', async (_, service) => {
     write('config/agent.json', { data_dir: '/var/lib/consul' });
     await up({ a: { image: 'portolan', ...service } });
     await putKey();
     expect(await userOfAgent()).toBe('image' in service ? '100' : '8500');
+    await compose('restart');
+    await expectKey();
     await compose('down');
     await compose('up', '-d');
     await expectKey();
@@ -300,11 +307,43 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     await expect.poll(() => request('catalog/services'), pollOptions).toContain('"one"');
   });
 
-  test("the default image leaves root's directory unchanged and warns, and its state takes precedence later", async () => {
-    const service = { command: server, volumes: ['./data:/consul/data'] };
-    await up({ a: { image: 'portolan', ...service } });
-    await putKey();
+  test.each([
+    ['/consul/data', []],
+    ['/var/lib/consul', ['./config:/consul/config:ro']],
+  ])("a server exits beside root's directory at %s, and keeps a key after its advice", async (path, config) => {
+    write('config/agent.json', { data_dir: path });
+    await up({ a: { image: 'portolan', command: server, volumes: [`./data:${path}`, ...config] } });
+    expect(await build.engine.docker('wait', 'test-a-1')).toBe('1');
+    await compose('start');
+    expect(await build.engine.docker('wait', 'test-a-1')).toBe('1');
     expect(await logOf('a')).toContain('User 8500 cannot write to the mount');
+    const [, command = ''] = /run "(.*)" as root/.exec(await logOf('a')) ?? [];
+    execFileSync('sh', ['-c', command.replaceAll(path, join(folder, 'data'))]);
+    await compose('start');
+    await putKey();
+    await compose('down');
+    await compose('up', '-d');
+    await expectKey();
+  });
+
+  test('beside a read-only mount, a server exits, but not a client or a server that needs no data from it', async () => {
+    const volumes = ['data-a:/consul/data:ro'];
+    write('consul/config/agent.json', {});
+    await up({
+      a: { image: 'portolan', command: server, volumes: ['./consul:/consul:ro'] },
+      b: { image: 'portolan', command: server, volumes },
+      c: { image: 'portolan', command: 'agent', volumes },
+    });
+    await putKey();
+    expect(await build.engine.docker('wait', 'test-b-1')).toBe('1');
+    expect(await logOf('b')).toContain('The mount is read-only');
+    await expect.poll(() => logOf('c'), pollOptions).toContain('the agent stores its state in /portolan/data');
+  });
+
+  test("a server's state in its anonymous volume takes precedence over root's directory", async () => {
+    const service = { command: server, volumes: ['./data:/consul/data'] };
+    await up({ a: { image: 'portolan', ...service, command: `${server} -data-dir=/portolan/data` } });
+    await putKey();
     expect(await inside('a', 'portolan doctor')).toContain('/consul/data is mounted');
     await up({ a: { image: compat, ...service } });
     await expectKey();
@@ -332,18 +371,21 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     const fingerprint = (): string =>
       execFileSync('sh', ['-c', 'tar -c data | sha256sum'], { cwd: folder, encoding: 'utf8' });
     const before = fingerprint();
+    write('config/agent.json', { data_dir: '/var/lib/consul' });
 
-    const starting = { a: { image: 'portolan', command: server, volumes, user: '0' } };
+    const starting = { a: { image: 'portolan', command: 'agent -dev', volumes, user: '0' } };
     const exiting = {
       b: { image: 'portolan', command: explicit, volumes, user: '0' },
       c: { image: compat, command: server, volumes },
       d: { image: compat, command: explicit, volumes },
+      e: { image: 'portolan', command: server, volumes },
+      f: { image: compat, command: server, volumes: ['./data:/var/lib/consul', './config:/consul/config'] },
     };
     await up({ ...starting, ...exiting });
     await putKey();
     for (const name of Object.keys(exiting)) expect(await build.engine.docker('wait', `test-${name}-1`)).toBe('1');
     for (const name of Object.keys({ ...starting, ...exiting })) {
-      expect(await logOf(name)).toMatch(/data of a Consul server.*docs\/guides\/migration\.md/);
+      expect(await logOf(name)).toMatch(/data of a Consul server[^]*docs\/guides\/migration\.md/);
     }
     expect(fingerprint()).toBe(before);
   });

@@ -1,4 +1,4 @@
-/** Locks the selected data directory, or the default one if a mounted directory cannot be claimed. */
+/** Locks the selected data directory, and records the owner of a mounted one. */
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Config } from '../../base/config/index.ts';
@@ -8,7 +8,12 @@ import { type DataDirectoryLock, lockDataDirectory } from '../../platform/fs/dat
 import type { ImageLayout } from '../startup/data-directory/image-layout.ts';
 import { identityOf, readOwner, writeOwner } from '../startup/data-directory/owner.ts';
 import { type Reason, reasons } from '../startup/data-directory/reasons.ts';
-import { problemsOf, selectDataDirectory } from '../startup/data-directory/selection.ts';
+import {
+  problemsOf,
+  selectDataDirectory,
+  type Selection,
+  selectWithoutMount,
+} from '../startup/data-directory/selection.ts';
 
 export interface DataDirectory {
   readonly path: string | null;
@@ -18,15 +23,19 @@ export interface DataDirectory {
 
 /** @throws Error if the agent has no directory that it can use. */
 export async function acquireDataDirectory(config: Config, image: ImageLayout | undefined): Promise<DataDirectory> {
-  const { path, reason } = selectDataDirectory(config, image);
-  if (image === undefined || path === config.dataDir) return acquireConfigured(config, image, reason);
+  const selection = selectDataDirectory(config, image);
+  const { path } = selection;
+  if (path !== image?.compatibleDirectory || path === config.dataDir) return acquire(config, image, selection);
   const claim = await claimMount(config, image);
-  if ('cause' in claim) return acquireConfigured(config, image, claim);
-  return { path, lock: claim, problems: problemsOf(config, image, image.compatibleDirectory) };
+  if ('cause' in claim) return acquire(config, image, selectWithoutMount(config, image, claim));
+  return { path, lock: claim, problems: problemsOf(config, image, path) };
 }
 
-async function acquireConfigured(config: Config, image?: ImageLayout, reason?: Reason): Promise<DataDirectory> {
-  const path = config.dataDir;
+async function acquire(
+  config: Config,
+  image: ImageLayout | undefined,
+  { path, reason }: Selection,
+): Promise<DataDirectory> {
   const lock = path === null ? undefined : await lockDataDirectory(path);
   if (path === null || image === undefined) return { path, lock, problems: [] };
   if (resolve(path) === image.compatibleDirectory) recordOwner(config, image);
@@ -42,7 +51,7 @@ async function claimMount(config: Config, image: ImageLayout): Promise<DataDirec
   }
   if (recordOwner(config, image)) return lock;
   lock.release();
-  return reasons.notWritable();
+  return reasons.notRecorded;
 }
 
 /** Returns whether the mount has the record. The copy is optional, because the user may lack access to its directory. */

@@ -27,6 +27,12 @@ const mounts = { '/consul/data': '/volumes/named/_data' };
 const record = (nodeName: string, id = nodeName): string => JSON.stringify({ id, nodeName, isServer: false });
 const used = { '/consul/data/owner.json': record('a'), '/consul/data/node-id': '' };
 const elsewhere = '{"data_dir": "/srv/other"}';
+const otherMount = { '/srv/other': '/volumes/other/_data' };
+const serverWithOtherMount = {
+  before: ['-server', '-config-file=/srv/a.json'],
+  mounts: otherMount,
+  files: { '/srv/a.json': elsewhere },
+};
 
 /** Creates the files of a case in a temporary root, and returns what the script and the agent each find. */
 function prepare({ before = [], after = [], files = {}, owners = {}, env = {}, ...rest }: Case) {
@@ -63,7 +69,7 @@ function prepare({ before = [], after = [], files = {}, owners = {}, env = {}, .
     const { path } = selectDataDirectory(loaded.config, {
       defaultDirectory: `${root}/portolan/data`,
       compatibleDirectory: variables['CONSUL_DATA_DIR'] ?? `${root}/consul/data`,
-      configuredDirectories: [],
+      configuredDirectories: loaded.dataDirsOfFiles,
       isExplicit: parsed.values['data-dir'] !== undefined || !loaded.locationOf('data_dir').startsWith(root + defaults),
       isCompatTarget: true,
       mountinfo: relocate(mountinfo),
@@ -100,6 +106,25 @@ describe.skipIf(process.platform !== 'linux').each(shells)('with %s', (_name, sh
     ],
     ['an overridden file', { before: ['-config-dir=/srv'], files: { '/srv/a.json': elsewhere } }, '/portolan/data'],
     [
+      "a server's file that names no mount",
+      {
+        before: ['-server', '-config-dir=/srv'],
+        mounts: { '/srv/a.json': '/a.json' },
+        files: { '/srv/a.json': elsewhere },
+      },
+      '/portolan/data',
+    ],
+    [
+      "a server's file and the usual mount",
+      { ...serverWithOtherMount, mounts: { ...mounts, ...otherMount } },
+      '/consul/data',
+    ],
+    [
+      "a server's file and state in the default directory",
+      { ...serverWithOtherMount, files: { ...serverWithOtherMount.files, '/portolan/data/node-id': '' } },
+      '/portolan/data',
+    ],
+    [
       'other settings',
       { after: ['-config-dir', '/srv', '-hcl', 'ui = true'], mounts, files: { '/srv/a.hcl': 'datacenter = "a"' } },
       '/consul/data',
@@ -116,6 +141,8 @@ describe.skipIf(process.platform !== 'linux').each(shells)('with %s', (_name, sh
 
   test.each<[string, Case]>([
     ['data_dir in a file', withFile('a.json', elsewhere)],
+    ["a server's file that names a mount", serverWithOtherMount],
+    ['a value on its own line', { ...serverWithOtherMount, files: { '/srv/a.json': elsewhere.replace(' ', '\n') } }],
     ['a hidden file', withFile('.a.yaml', 'ui: true\ndata_dir: /srv/other')],
     ['an escaped key', withFile('a.json', String.raw`{"data_\u0064ir": "/srv/other"}`)],
     ['UTF-16', withFile('a.json', Buffer.from(`\uFEFF${elsewhere}`, 'utf16le'))],

@@ -19,6 +19,8 @@ export const hasConsulServerData = (directory: string): boolean => hasAny(direct
 
 export const hasNodeData = (directory: string): boolean => hasAny(directory, nodeFiles);
 
+export const hasRaftData = (directory: string): boolean => hasAny(directory, ['raft']);
+
 /** Returns whether the directory has anything except the owner record. An unreadable directory may have state. */
 export function hasState(directory: string): boolean {
   try {

@@ -27,7 +27,7 @@ function peersCommand(directory: string): string {
 export const reasons = {
   consulServer: {
     cause: 'The mount has the data of a Consul server, which Portolan cannot read and has not changed.',
-    remedy: migrationAdvice,
+    remedy: `Mount an empty volume instead. ${migrationAdvice}`,
   },
   defaultIsMounted: {
     cause: 'That directory is also mounted, and takes precedence.',
@@ -41,13 +41,27 @@ export const reasons = {
     cause: 'That directory takes precedence.',
     remedy: `Remove the unused mount, or save a snapshot, start with a new, empty volume there and -data-dir=${directory}, and restore the snapshot.`,
   }),
-  notWritable: (): Reason => ({
-    cause: `User ${process.getuid?.()} cannot write to the mount. The state is lost when the container is removed.`,
-    remedy: `Make the mount writable, or let the image portolan-compat start as root (docs/guides/migration.md). ${moveAdvice}`,
+  hiddenByDefault: (defaultDirectory: string): Reason => ({
+    cause: `The image's anonymous volume hides ${defaultDirectory} in that mount.`,
+    remedy: `Mount a volume at ${defaultDirectory}.`,
   }),
+  readOnly: { cause: 'The mount is read-only.', remedy: 'Mount it without the option "ro".' },
+  notWritable: (directory: string): Reason => {
+    const [user, path] = [process.getuid?.(), shellQuote(directory)];
+    return {
+      cause: `User ${user} cannot write to the mount.`,
+      remedy:
+        `Unless it has the data of a Consul server, run "mkdir -p ${path} && chown -R ${user} ${path}" as root on the ` +
+        'host, with the path of the mounted directory.',
+    };
+  },
+  notRecorded: {
+    cause: 'The agent cannot write the file owner.json to the mount.',
+    remedy: 'Check the free space of the mount, and the permissions of that file.',
+  },
   notLocked: (error: string): Reason => ({
     cause: `The mount cannot be locked: ${error}.`,
-    remedy: `Give each agent its own volume. ${moveAdvice}`,
+    remedy: 'Give each agent its own volume.',
   }),
   abandoned: (directory: string): Reason => ({
     cause:
@@ -60,9 +74,17 @@ export const reasons = {
   },
   otherNode: (directory: string, name: string): Reason => ({
     cause: `The mount belongs to ${name === '' ? 'another node' : `the node ${name}`}.`,
-    remedy: `Give each agent its own volume. If this agent replaces that node, pass -data-dir=${directory}. ${moveAdvice}`,
+    remedy: `Give each agent its own volume. If this agent is that node with a new name, or replaces it, pass -data-dir=${directory}.`,
   }),
 };
+
+/** Returns the error with which a server exits instead of starting empty in the default directory. */
+export function refusal(directory: string, defaultDirectory: string, { cause, remedy }: Reason): Error {
+  return new Error(
+    `${directory} is mounted, but this server cannot store its state there. ${cause}\n    ${remedy}\n` +
+      `    To run an empty server whose state is lost with its container, pass -data-dir=${defaultDirectory}.`,
+  );
+}
 
 export function unusedProblem(directory: string, used: string, { cause, remedy }: Reason): ProblemReport {
   return {

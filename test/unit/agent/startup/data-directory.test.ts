@@ -18,7 +18,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-const mountLine = (source: string, target: string): string => `9 8 8:1 ${source} ${target} rw - ext4 /dev/sda1 rw\n`;
+const mountLine = (source: string, target: string, options = 'rw', type = 'ext4'): string =>
+  `9 8 8:1 ${source} ${target.replaceAll(' ', String.raw`\040`)} ${options} - ${type} /dev/sda1 rw\n`;
 
 /** Returns the layout of a new container whose default directory is mounted from `source`. */
 function container(source = `/var/lib/docker/volumes/${volumeId}/_data`): ImageLayout {
@@ -58,6 +59,9 @@ const usesDefault = (cause: string): object => ({
   problems: [{ code: 'data_directory_unused', cause: expect.stringContaining(cause) }],
 });
 
+const refusalFor = (cause: string): RegExp => new RegExp(`is mounted, but this server cannot.*${cause}`);
+const client = { server: false };
+
 test('without a mount, the default directory is used without a warning', async () => {
   const image = { ...container(), compatibleDirectory: join(root, 'consul-other') };
   expect(await start({}, image)).toMatchObject({ path: image.defaultDirectory, problems: [] });
@@ -80,47 +84,63 @@ test('state in the default directory takes precedence', async () => {
   expect(readdirSync(mounted)).toEqual([]);
 });
 
-test('only one of the agents that start together uses the mount, and the others warn', async () => {
-  const results = await Promise.all([start(), start(), start()]);
+test('only one of the clients that start together uses the mount, and the others warn', async () => {
+  const results = await Promise.all([start(client), start(client), start(client)]);
   expect(results.filter(({ path }) => path === mounted)).toMatchObject([usesMount()]);
   expect(results.flatMap(({ problems }) => problems)).toHaveLength(2);
 });
 
-test("a server that cannot use another node's mount is told to save its state before it gets a volume", async () => {
-  await startAndStop({ node: 'a' });
-  const { problems } = await start({ node: 'b' });
-  expect(problems).toMatchObject([{ remedy: expect.stringMatching(/snapshot save.*docker compose down/) }]);
+test('only one of the servers that start together uses the mount, and the others exit', async () => {
+  const results = await Promise.allSettled([start(), start(), start()]);
+  expect(results.filter(({ status }) => status === 'fulfilled')).toMatchObject([{ value: usesMount() }]);
 });
 
 test("a stopped node's directory is kept for it until another node selects it explicitly", async () => {
   await startAndStop({ node: 'a' });
-  expect(await start({ node: 'b' })).toMatchObject(usesDefault('the node a'));
-  expect(await start()).toMatchObject(usesDefault('the node a'));
+  create(mounted, 'raft/log/segment');
+  expect(await start({ ...client, node: 'b' })).toMatchObject(usesDefault('the node a'));
+  expect(await start({ dev: true })).toMatchObject(usesDefault('the node a'));
+  const image = container();
+  // A refusal leaves no state, with which the next start would keep the default directory.
+  for (const node of ['b', '0123456789ab'])
+    await expect(start({ node }, image)).rejects.toThrow(refusalFor('the node a'));
+  await expect(start({ node: 'b' })).rejects.toThrow(`pass -data-dir=${mounted}.`);
   await startAndStop({ node: 'b', 'data-dir': mounted });
   expect(await start({ node: 'b' })).toMatchObject(usesMount());
 });
 
+test('a server takes over the mount of a development agent with another name, but not that of a client', async () => {
+  await startAndStop({ dev: true, node: 'a' });
+  create(mounted, 'node-id');
+  await startAndStop({ node: 'portolan' });
+  await startAndStop({ ...client, node: 'portolan' });
+  await expect(start({ node: 'b' })).rejects.toThrow(refusalFor('the node portolan'));
+});
+
 test('a server keeps its directory under a new generated name, but a client does not take it', async () => {
   await startAndStop({});
-  expect(await start({ server: false })).toMatchObject(usesDefault('another node'));
+  expect(await start(client)).toMatchObject(usesDefault('another node'));
   expect(await start({ node: 'ba9876543210' })).toMatchObject(usesMount());
 });
 
 test('a renamed node is recognized by its anonymous volume', async () => {
   const image = container();
   await startAndStop({ node: 'a' }, image);
+  create(mounted, 'raft/log/segment');
   expect(await start({ node: 'b' }, image)).toMatchObject(usesMount());
 });
 
 test('only the target compat takes over state without an owner record', async () => {
   create(mounted, 'node-id');
-  expect(await start()).toMatchObject(usesDefault('another node'));
+  expect(await start(client)).toMatchObject(usesDefault('another node'));
+  await expect(start()).rejects.toThrow(refusalFor('another node'));
   expect(await start({}, { ...container(), isCompatTarget: true })).toMatchObject(usesMount());
 });
 
 test.each(['raft/raft.db', 'raft/wal/wal-meta.db'])('a directory with %s is not changed', async (file) => {
   create(mounted, file);
-  expect(await start()).toMatchObject(usesDefault('Consul server'));
+  expect(await start(client)).toMatchObject(usesDefault('Consul server'));
+  await expect(start()).rejects.toThrow(refusalFor('Consul server'));
   await expect(start({ 'data-dir': mounted })).rejects.toThrow('migration.md');
   await expect(start({}, { ...container(), isCompatTarget: true })).rejects.toThrow('migration.md');
   expect(readdirSync(mounted)).toEqual(['raft']);
@@ -132,9 +152,82 @@ test("a Consul server's directory that an earlier release has used still opens",
   expect(await start({ 'data-dir': mounted })).toMatchObject(usesMount());
 });
 
-test('a mounted directory from an overridden setting is reported', async () => {
-  const image = { ...container(), compatibleDirectory: join(root, 'other'), configuredDirectories: [mounted] };
-  expect(await start({}, image)).toMatchObject(usesDefault(`${mounted} is mounted`));
+test('a server exits if it cannot record that the mount is its own', async () => {
+  mkdirSync(join(mounted, 'owner.json'));
+  await expect(start()).rejects.toThrow(refusalFor('owner.json'));
+  expect(await start(client)).toMatchObject(usesDefault('owner.json'));
+});
+
+test('a server with state keeps the default directory beside a mount that it cannot use', async () => {
+  create(mounted, 'raft/raft.db');
+  const image = container();
+  create(image.defaultDirectory, 'raft/log/segment');
+  expect(await start({}, image)).toMatchObject(usesDefault('Consul server'));
+  expect(await start({}, container('/srv/portolan'))).toMatchObject(usesDefault('Consul server'));
+  const explicit = container();
+  expect(await start({ 'data-dir': explicit.defaultDirectory }, explicit)).toMatchObject(usesDefault('Consul server'));
+});
+
+test("a server exits if the image's anonymous volume hides a part of the user's mount", async () => {
+  const image = { ...container(), compatibleDirectory: '/not-mounted' };
+  const withParent = (options: string): ImageLayout => ({
+    ...image,
+    mountinfo: mountLine('/volumes/data/_data', root, options) + image.mountinfo,
+  });
+  await expect(start({}, withParent('rw'))).rejects.toThrow(refusalFor('anonymous volume hides'));
+  await startAndStop(client, withParent('rw'));
+  expect(await start({}, withParent('ro'))).toMatchObject({ path: image.defaultDirectory });
+});
+
+describe('a data_dir of a file that the default overrides', () => {
+  let named: string;
+
+  beforeEach(() => {
+    named = join(root, 'my volume/data');
+    mkdirSync(dirname(named));
+  });
+
+  function withFile(source = '/srv/data', options?: string, type?: string): ImageLayout {
+    const image = container();
+    return {
+      ...image,
+      compatibleDirectory: join(root, 'other'),
+      configuredDirectories: [named, image.defaultDirectory],
+      mountinfo: image.mountinfo + mountLine(source, dirname(named), options, type),
+    };
+  }
+
+  test('is used by a server if it is mounted, and a second server exits', async () => {
+    expect(await start({}, withFile())).toMatchObject({ path: named, problems: [] });
+    await expect(start({}, withFile())).rejects.toThrow('in use by another agent');
+  });
+
+  test.each([client, { dev: true }])('is only reported with %o', async (flags) => {
+    expect(await start(flags, withFile())).toMatchObject(usesDefault(`${named} is mounted`));
+  });
+
+  test('is only reported by a server that has state, or the usual mount', async () => {
+    const image = withFile();
+    create(image.defaultDirectory, 'node-id');
+    expect(await start({}, image)).toMatchObject(usesDefault(`${named} is mounted`));
+    const problems = [{ subject: named }];
+    expect(await start({}, { ...withFile(), compatibleDirectory: mounted })).toMatchObject({ path: mounted, problems });
+  });
+
+  test("is refused if it has a Consul server's data", async () => {
+    create(named, 'raft/raft.db');
+    await expect(start({}, withFile())).rejects.toThrow('migration.md');
+    expect(readdirSync(named)).toEqual(['raft']);
+  });
+
+  test.each<[string, ...Parameters<typeof withFile>]>([
+    ['a tmpfs', '/', 'rw', 'tmpfs'],
+    ['an empty anonymous volume', `/volumes/${'cd'.repeat(32)}/_data`],
+    ['a read-only mount that lacks it', '/srv/config', 'ro,relatime'],
+  ])('is not used in %s', async (_, ...mount) => {
+    const image = withFile(...mount);
+    expect(await start({}, image)).toMatchObject({ path: image.defaultDirectory });
+  });
 });
 
 test('a development agent reports that the mount does not keep its keys', async () => {
@@ -145,7 +238,8 @@ test('a second agent changes nothing in a mount, which its owner then uses again
   const owner = await start();
   create(mounted, 'raft/log/segment');
   const files = readdirSync(mounted, { recursive: true });
-  expect(await start()).toMatchObject(usesDefault('cannot be locked'));
+  expect(await start({ dev: true })).toMatchObject(usesDefault('cannot be locked'));
+  await expect(start()).rejects.toThrow(refusalFor('cannot be locked'));
   expect(readdirSync(mounted, { recursive: true })).toEqual(files);
   owner.lock?.release();
   expect(await start()).toMatchObject(usesMount());
