@@ -13,6 +13,7 @@ import { openDialog } from './components/dialog-state.ts';
 import { ProblemBanner } from './components/problem-banner.tsx';
 import { useLive } from './data/live-query.ts';
 import { isRecoveryToken } from './data/login.ts';
+import { keysOn } from './keyboard-shortcuts.ts';
 import { HostPage } from './pages/host/host-page.tsx';
 import { InstancePage } from './pages/instance/instance-page.tsx';
 import { KvPage } from './pages/kv/kv-page.tsx';
@@ -174,16 +175,20 @@ export function App(): JSX.Element {
       </main>
       <footer>
         <span>Portolan {settings.version}</span>
-        <span class="touch">
-          <kbd>j</kbd>
-          <kbd>k</kbd>next / previous row
-        </span>
-        <span class="touch">
-          <kbd>d</kbd>copy dig command
-        </span>
-        <span class="touch">
-          <kbd>?</kbd>keyboard shortcuts
-        </span>
+        {keysOn.value && (
+          <>
+            <span class="touch row-keys">
+              <kbd>j</kbd>
+              <kbd>k</kbd>next / previous row
+            </span>
+            <span class="touch dig-key">
+              <kbd>d</kbd>copy dig command
+            </span>
+            <span class="touch">
+              <kbd>?</kbd>keyboard shortcuts
+            </span>
+          </>
+        )}
         <a class="last" href={manualUrl('README.md')}>
           Manual
         </a>

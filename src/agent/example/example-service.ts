@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { loadConfig } from '../../base/config/index.ts';
 import type { Logger } from '../../base/interfaces/index.ts';
-import { hostPort } from '../../base/lib/index.ts';
+import { exampleMetaKey, hostPort } from '../../base/lib/index.ts';
 import type { ServiceDefinition } from '../../base/model/index.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { Registry } from '../local/registry.ts';
@@ -47,7 +47,8 @@ export class ExampleService {
       if (state.services.has(idOf(written))) return undefined;
       const port = await this.#server.listen(written.port ?? 0);
       // The port also appears in the check's URL.
-      const definition = this.#parse(text.replaceAll(String(written.port), String(port)));
+      const onPort = this.#parse(text.replaceAll(String(written.port), String(port)));
+      const definition = { ...onPort, meta: { ...onPort.meta, [exampleMetaKey]: 'true' } };
       this.#definition = definition;
       await registry.registerService(definition, { origin: 'file', token: '', replaceExistingChecks: true });
       const url = `http://${hostPort(exampleHost, port)}/`;

@@ -40,6 +40,9 @@ export const ownershipMetaKeys = {
   networkOwner: 'portolan-network',
 } as const;
 
+/** Marks the example service, whose own page the web UI links to. */
+export const exampleMetaKey = 'portolan-example';
+
 /** Ends the value of `portolan-port` for an optional alias. A key of its own could displace one of the user's. */
 export const optionalAliasSuffix = ',optional';
 

@@ -1,6 +1,6 @@
 /** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
-import { useMemo } from 'preact/hooks';
+import { useMemo, useRef } from 'preact/hooks';
 import type { CheckServiceNode, ReceivedHostReport } from '../../../base/model/index.ts';
 import {
   absenceFindings,
@@ -33,8 +33,9 @@ import { Loaded } from '../../components/loaded.tsx';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { useServicesWithFailedCalls } from '../../data/failed-calls.ts';
 import { type HostReports, useHostReports } from '../../data/host-reports.ts';
-import { datacenter, pageUrl } from '../../router.ts';
+import { pageUrl } from '../../router.ts';
 import { Clauses, failingClause } from '../catalog/count-summary.tsx';
+import { ExampleLink } from '../catalog/example-link.tsx';
 import { FindingList } from '../catalog/finding-list.tsx';
 import { HealthLabel, removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
@@ -46,11 +47,13 @@ import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { ConnectByName } from './connect-by-name.tsx';
 import { DeployedServicePage } from './deployed-service-page.tsx';
-import { StateChangeTimes } from './state-change-times.ts';
+import { observeChanges, type ObservedChanges } from './observed-changes.ts';
 
 interface Instance extends CheckServiceNode {
   readonly health: DisplayedHealth;
   readonly report: ReceivedHostReport | undefined;
+  /** The wall-clock time at which it got its state, in ms. */
+  readonly sinceMs: number | undefined;
 }
 
 /** The maximum number of records in a DNS response over UDP. */
@@ -62,8 +65,6 @@ const tagsMax = 100;
 const findingsMax = 50;
 /** How often the ages in the findings are updated, in ms. A service can have thousands of instances. */
 const findingsRefreshMs = 10_000;
-
-const stateChanges = new StateChangeTimes();
 
 export function ServicePage({ name }: { readonly name: string }): JSX.Element {
   const live = useInstances(name);
@@ -80,7 +81,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         data.length === 0 ? (
           <NoInstances name={name} hosts={hosts} />
         ) : (
-          <Service name={name} data={data} reports={hosts.reports} />
+          <Service name={name} data={data} reports={hosts.reports} watchedMs={live.watchedMs} />
         )
       }
     </Loaded>
@@ -120,7 +121,10 @@ interface ServiceProps {
   readonly name: string;
   readonly data: readonly CheckServiceNode[];
   readonly reports: readonly ReceivedHostReport[];
+  readonly watchedMs: number | undefined;
 }
+
+const keyOf = ({ Node, Service }: CheckServiceNode): string => JSON.stringify([Node.Node, Service.ID]);
 
 /** Lists what the table of instances has no room for, such as a crash or the whole output of a failing check. */
 function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.Element {
@@ -135,15 +139,22 @@ function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.
   return <FindingList findings={shown.slice(0, findingsMax)} hasNodeLinks />;
 }
 
-function Service({ name, data, reports }: ServiceProps): JSX.Element {
+function Service({ name, data, reports, watchedMs }: ServiceProps): JSX.Element {
+  const observed = useRef<ObservedChanges>(new Map());
   const instances = useMemo(() => {
     const reportOf = new Map(reports.map((report) => [report.node, report]));
-    return data
-      .map((each): Instance => ({
-        ...each,
-        health: healthOf(each.Checks, each.Service.ID),
-        report: reportOf.get(each.Node.Node),
-      }))
+    const withHealth = data.map((each) => ({ ...each, health: healthOf(each.Checks, each.Service.ID) }));
+    const states = withHealth.map((each) => [keyOf(each), each.health.state] as const);
+    observed.current = observeChanges(observed.current, states, watchedMs);
+    return withHealth
+      .map((each): Instance => {
+        const report = reportOf.get(each.Node.Node);
+        return {
+          ...each,
+          report,
+          sinceMs: reportedChangeMs(each, report) ?? observed.current.get(keyOf(each))?.sinceMs,
+        };
+      })
       .sort((a, b) => bySeverity(sortedStateOf(a.health), sortedStateOf(b.health)));
   }, [data, reports]);
   const failing = useMemo(() => failingContainersIn(reports, Date.now()), [reports]);
@@ -159,6 +170,7 @@ function Service({ name, data, reports }: ServiceProps): JSX.Element {
             <span>{describeSources(data)}</span>
             {revisions !== '' && <span>{revisions}</span>}
           </p>
+          <ExampleLink services={data.map((each) => each.Service)} />
         </div>
         <Causes data={data} reports={reports} />
         <InstanceTable instances={instances} />
@@ -260,7 +272,7 @@ function InstanceTable({ instances }: { readonly instances: readonly Instance[] 
       head={namedCells('Instance', 'Health', 'Address', 'Image and tags')}
       namesOf={(each) => [instanceName(each.Service), placementOf(each)]}
       items={instances}
-      keyOf={(each) => JSON.stringify([each.Node.Node, each.Service.ID])}
+      keyOf={keyOf}
     >
       {(row, index) => <InstanceRow key={row.key} row={row} index={index} />}
     </HeldTable>
@@ -272,8 +284,7 @@ function InstanceRow({ row, index }: { readonly row: HeldRow<Instance>; readonly
   const health = row.isRemoved ? removedHealth : row.item.health;
   const { report } = row.item;
   const image = containerOfInstance(service, report)?.image ?? '';
-  const observed = stateChanges.record(`${datacenter.value}/${row.key}`, health.state, Date.now());
-  const since = observed ?? (row.isRemoved ? undefined : reportedChangeMs(row.item, report));
+  const since = row.isRemoved ? undefined : row.item.sinceMs;
   const hasFailed = since !== undefined && (health.state === 'critical' || health.state === 'warning');
   return (
     <NamedRow
