@@ -19,7 +19,7 @@ import { type FailingContainer, failingContainers } from './failing-containers.t
 import { exitFindings } from './findings/container-findings.ts';
 import { memoryFindings } from './findings/memory-findings.ts';
 import type { HasSuccessor } from './findings/replacements.ts';
-import { capitalize, portText, formatFullList } from './format.ts';
+import { capitalize, portText, formatFullList, formatList } from './format.ts';
 import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf, passesChecks, shownStateOf } from './instance-health.ts';
 import type { StatusEvent } from './service-changes.ts';
@@ -45,8 +45,10 @@ export interface HostRow {
   readonly warnings: readonly string[];
   /** Set if the instance is discoverable although Docker gives no result for one of its checks. It is a sentence without its full stop. */
   readonly unverified?: string;
-  /** Set for a row of {@link rowsWithFailures} whose container has no port to show. */
+  /** Set for a row of {@link selectableRows} whose container has no port to show. */
   readonly failure?: FailingContainer;
+  /** For such a row, the services that its container had or asks for. */
+  readonly absentServices?: readonly string[];
   readonly checks: readonly DetailedCheck[];
   /** The checks of the node that are not passing. They apply to every instance. */
   readonly nodeChecks: readonly DetailedCheck[];
@@ -74,8 +76,10 @@ export interface HostView {
   readonly failing: readonly FailingContainer[];
   /** Whether a container has a finding, which can also be one about an earlier failure. */
   readonly hasFindings: boolean;
-  /** The number of other containers that are not running. */
-  readonly stoppedCount: number;
+  /** The other containers that are not running. */
+  readonly stopped: readonly ContainerExplanation[];
+  /** The names of the services that each container had at its last exit, by its ID. */
+  readonly formerServices: ReadonlyMap<string, readonly string[]>;
 }
 
 /** Indexes checks by service ID, because a host may have thousands. Downgraded checks get their own results. */
@@ -101,6 +105,13 @@ function takeKey(used: Set<string>, containerName: string, port: string): string
   used.add(key);
   return key;
 }
+
+const notRegistered = {
+  checks: [],
+  nodeChecks: [],
+  health: { state: 'none', label: stateName('none'), line: '' },
+  state: 'none',
+} as const;
 
 /** What decides whether a container that has exited still counts as failing. */
 export interface HostHistory {
@@ -138,7 +149,7 @@ export function hostView(input: {
   const metaOf = new Map(services.map(({ ID, Meta }) => [ID, Meta ?? undefined]));
   const rows: HostRow[] = [];
   const excluded: HostView['excluded'][number][] = [];
-  let stoppedCount = 0;
+  const stopped: ContainerExplanation[] = [];
   const deployedOf = new Map(input.deployed?.map((each) => [each.id, each]));
   const deployed: DeployedContainer[] = [];
   const known = new Set<string>();
@@ -174,10 +185,7 @@ export function hostView(input: {
         port,
         skipped,
         warnings: own.length === 0 ? warnings : [],
-        checks: [],
-        nodeChecks: [],
-        health: { state: 'none', label: stateName('none'), line: '' },
-        state: 'none',
+        ...notRegistered,
         since: startedMs,
       });
     }
@@ -185,7 +193,7 @@ export function hostView(input: {
     if (worker !== undefined) deployed.push(worker);
     if (own.length === 0 && (worker === undefined || warnings.length > 0)) {
       const { reason = '', hint = '' } = container.skipped[0] ?? {};
-      if (container.startedAt === '') stoppedCount++;
+      if (container.startedAt === '') stopped.push(container);
       else excluded.push({ name: container.name, reason, hint, ...(warnings.length > 0 && { warnings }) });
     }
     return { own, startedMs: startedMs ?? 0 };
@@ -217,11 +225,21 @@ export function hostView(input: {
   const report = { node: '', containers, exits, deployed: input.deployed ?? [] };
   const failing = failingContainers(report, { nowMs, hasSuccessor, checksOf });
   const findings = [...exitFindings(report, nowMs, hasSuccessor), ...memoryFindings('', containers, nowMs)];
-  return { rows, containers, excluded, deployed, failing, hasFindings: findings.length > 0, stoppedCount };
+  const formerServices = new Map(exits.map(({ id, services: names }) => [id, names]));
+  const hasFindings = findings.length > 0;
+  stopped.sort((a, b) => Number(!exitCodeOf(a)) - Number(!exitCodeOf(b)));
+  return { rows, containers, excluded, deployed, failing, hasFindings, stopped, formerServices };
 }
 
-/** Returns the rows after one more for each failing container that has none, for the lists that select a row. */
-export function rowsWithFailures({ rows, containers, failing }: HostView): readonly HostRow[] {
+/** Returns the names under which a user may look for a container that has no service now. */
+export const absentServicesOf = (
+  view: HostView,
+  { id, requestedNames = [] }: ContainerExplanation,
+): readonly string[] => [...new Set([...(view.formerServices.get(id) ?? []), ...requestedNames])];
+
+/** Adds a row for each container that has none, but fails or has a warning. It is for the lists that select a row. */
+export function selectableRows(view: HostView): readonly HostRow[] {
+  const { rows, containers, failing } = view;
   const withRow = new Set(rows.map(({ container }) => container?.id));
   const usedKeys = new Set(rows.map(({ key }) => key));
   const added = failing
@@ -236,6 +254,7 @@ export function rowsWithFailures({ rows, containers, failing }: HostView): reado
         isFirst: true,
         port: '',
         failure,
+        absentServices: absentServicesOf(view, container),
         warnings: [],
         checks: [],
         nodeChecks: [],
@@ -244,7 +263,29 @@ export function rowsWithFailures({ rows, containers, failing }: HostView): reado
         since: undefined,
       };
     });
-  return [...added, ...rows];
+  for (const { id } of failing) withRow.add(id);
+  const misconfigured = containers
+    .filter(({ id, startedAt, warnings = [] }) => !withRow.has(id) && startedAt !== '' && warnings.length > 0)
+    .map((container): HostRow => ({
+      key: takeKey(usedKeys, container.name, ''),
+      container,
+      isFirst: true,
+      port: '',
+      skipped: container.skipped[0] ?? notInCatalog,
+      absentServices: absentServicesOf(view, container),
+      warnings: container.warnings!,
+      ...notRegistered,
+      since: Date.parse(container.startedAt) || undefined,
+    }));
+  return [...added, ...rows, ...misconfigured];
+}
+
+const exitCodeOf = ({ run, exitCode }: ContainerExplanation): number | undefined => run?.exitCode ?? exitCode;
+
+/** Lists the containers that are not running, those with an exit code other than 0 first. */
+export function describeStopped({ stopped }: HostView): string {
+  const names = stopped.map((each) => (exitCodeOf(each) ? `${each.name} (exit code ${exitCodeOf(each)})` : each.name));
+  return formatList(names);
 }
 
 /** Returns the containers that are intentionally not registered, except those that fail. */

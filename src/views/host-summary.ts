@@ -11,8 +11,8 @@ export function rowsOfOthers({ rows, failing }: HostView): readonly HostRow[] {
 }
 
 /** Counts the containers that have a warning. */
-export function countMisconfigured({ rows }: HostView): number {
-  return rows.filter(({ warnings }) => warnings.length > 0).length;
+export function countMisconfigured({ rows, excluded }: HostView): number {
+  return [...rows, ...excluded].filter(({ warnings = [] }) => warnings.length > 0).length;
 }
 
 /** Counts the rows of {@link rowsOfOthers} by their state. */
@@ -65,7 +65,8 @@ export function summarizeHost(view: HostView, isRegistering: boolean, isEngineDo
   const { rows, failing, hasFindings } = view;
   if (rows.length === 0 && failing.length === 0) {
     if (isEngineDown) return 'The containers are unknown.';
-    return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
+    if (!isRegistering) return 'No services are registered on this host yet.';
+    return ['No container publishes a port yet.', ...problemClausesOf(view).map((text) => `${text}.`)].join(' ');
   }
   const problems = problemClausesOf(view);
   if (problems.length === 0 && !hasFindings && !isEngineDown && passing === rows.length && passing > 1)

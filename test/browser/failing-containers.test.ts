@@ -79,6 +79,8 @@ describe.skipIf(browserSkipReason() !== undefined)('the pages of a host with fai
     await page.getByRole('link', { name: `problems ${failed.length}` }).waitFor();
     await page.getByRole('link', { name: /^unhealthy-worker/ }).click();
     await page.getByLabel('Details').getByText('The container fails its HEALTHCHECK.').waitFor();
-    expect(await page.getByText('Ignored containers:').locator('..').textContent()).not.toContain('unhealthy-worker');
+    expect(await page.locator('.others').count()).toBe(0);
+    await page.getByRole('link', { name: /^all \d/ }).click();
+    expect(await page.getByRole('region', { name: 'Not registered' }).textContent()).not.toContain('unhealthy-worker');
   });
 });

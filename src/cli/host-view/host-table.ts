@@ -4,7 +4,7 @@
  */
 import { readServiceMeta } from '../../base/lib/index.ts';
 import {
-  count,
+  describeStopped,
   type HostRow,
   type HostView,
   formatList,
@@ -41,7 +41,7 @@ function accessNote(row: HostRow): string {
 }
 
 export function drawHostTable(view: HostView, renderOptions: RenderOptions): SplitTable {
-  const { rows: lines, stoppedCount } = view;
+  const { rows: lines, stopped } = view;
   const excluded = ignoredContainers(view);
   /**
    * Creates a column for a container attribute. A container with several ports has several rows, and only the first
@@ -63,7 +63,7 @@ export function drawHostTable(view: HostView, renderOptions: RenderOptions): Spl
   };
   const footer = [
     ...(excluded.length > 0 ? [`ignored: ${formatList(excluded.map(({ name }) => name))}`] : []),
-    ...(stoppedCount > 0 ? [`${count(stoppedCount, 'container')} not running`] : []),
+    ...(stopped.length > 0 ? [`not running: ${describeStopped(view)}`] : []),
   ].join('; ');
   const rowOptions = {
     stateOf: ({ health }: HostRow) => shownStateOf(health),

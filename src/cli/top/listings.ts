@@ -12,7 +12,7 @@ import {
   failingChecks,
   type FailingContainer,
   nodeRows,
-  rowsWithFailures,
+  selectableRows,
   serviceRows,
   shownStateOf,
   snippetOf,
@@ -67,12 +67,12 @@ export interface Listing {
 }
 
 export function hostListing(host: Host): Listing {
-  const view = { ...host.view, rows: rowsWithFailures(host.view) };
+  const view = { ...host.view, rows: selectableRows(host.view) };
   return {
     title: host.name,
     summary: (isWide) => healthSummary(host, isWide),
     entries: view.rows.map((line) => {
-      const { container, port, health, service, own: agentService, skipped } = line;
+      const { container, port, health, service, own: agentService, skipped, absentServices = [] } = line;
       const tags = service?.tags ?? agentService?.Tags ?? [];
       const marks = line.warnings.length > 0 ? ['warning', 'misconfigured'] : [];
       // Pressing `e` copies a setting. For a skipped port, it is the setting that would register the port. For a
@@ -80,7 +80,16 @@ export function hostListing(host: Host): Listing {
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,
-        words: [container?.name, container?.image, port, nameOf(line), health.label, ...tags, ...marks]
+        words: [
+          container?.name,
+          container?.image,
+          port,
+          nameOf(line),
+          ...absentServices,
+          health.label,
+          ...tags,
+          ...marks,
+        ]
           .join(' ')
           .toLowerCase(),
         service: (skipped ?? line.failure) === undefined ? nameOf(line) : undefined,
@@ -98,10 +107,7 @@ export function hostListing(host: Host): Listing {
       });
       // A filtered list omits the footer about excluded and stopped containers.
       const isUnfiltered = indexes.length === view.rows.length;
-      return drawHostTable(
-        isUnfiltered ? view : { ...view, rows: lines, excluded: [], stoppedCount: 0 },
-        renderOptions,
-      );
+      return drawHostTable(isUnfiltered ? view : { ...view, rows: lines, excluded: [], stopped: [] }, renderOptions);
     },
   };
 }

@@ -1,10 +1,12 @@
 /** The modal dialogs of the application shell: search, login and the list of keyboard shortcuts. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { SummaryView } from '../../http/index.ts';
+import type { AgentSelf, RegistratorView, SummaryView } from '../../http/index.ts';
 import { useSummary } from '../data/catalog-summary.ts';
+import { useLive, usePolled } from '../data/live-query.ts';
+import { settings } from '../embedded-settings.ts';
 import { keyList } from '../keyboard-shortcuts.ts';
-import { navigate, pageUrl } from '../router.ts';
+import { datacenter, navigate, pageUrl } from '../router.ts';
 import { LoginForm } from './login.tsx';
 import { Modal } from './modal.tsx';
 import { openDialog } from './dialog-state.ts';
@@ -75,14 +77,19 @@ const pages = (): readonly Hit[] => [
   { name: 'Manual', kind: 'page', target: pageUrl('manual') },
 ];
 
-const hitsOf = ({ Services, Nodes, Containers }: SummaryView): readonly Hit[] => [
-  ...Services.map(({ Name }) => ({ name: Name, kind: 'service', target: pageUrl('services', Name) })),
+const serviceHit = (name: string): Hit => ({ name, kind: 'service', target: pageUrl('services', name) });
+
+const catalogHits = ({ Services, Nodes }: SummaryView): readonly Hit[] => [
+  ...Services.map(({ Name }) => serviceHit(Name)),
   ...Nodes.map(({ Node }) => ({ name: Node, kind: 'node', target: pageUrl('nodes', Node) })),
-  ...Containers.map(({ Name, Node }) => ({
-    name: Name,
-    kind: 'container',
-    target: pageUrl('nodes', Node, 'containers', Name),
-  })),
+];
+
+/** Returns every container of this host, and the services that have left the catalog with their containers. */
+const hostHits = (node: string, { engines, exits = [] }: RegistratorView): readonly Hit[] => [
+  ...exits.flatMap(({ services }) => services.map(serviceHit)),
+  ...engines
+    .flatMap(({ containers }) => containers)
+    .map(({ name }) => ({ name, kind: 'container', target: pageUrl('nodes', node, 'containers', name) })),
 ];
 
 /** Returns the best matches, with exact matches first and prefix matches next. */
@@ -103,11 +110,19 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
    * Whether Enter was pressed. If the searchable names are still loading, the selected result opens when they arrive.
    */
   const [isEntered, setEntered] = useState(false);
-  const { data, error, stale, refetch: refetchSummary } = useSummary();
-  // The summary is fetched again when the dialog opens, because its blocking query does not return when only containers
-  // change.
-  useEffect(refetchSummary, []);
-  const all = useMemo(() => (data === undefined ? pages() : [...hitsOf(data), ...pages()]), [data]);
+  const summary = useSummary();
+  const node = useLive<AgentSelf>('/v1/agent/self').data?.Config.NodeName;
+  const isLocal = node !== undefined && datacenter.value === settings.datacenter;
+  const host = usePolled<RegistratorView>(isLocal ? '/v1/agent/registrator' : undefined);
+  useEffect(host.refetch, []);
+  const all = useMemo(() => {
+    const found = [
+      ...(summary.data === undefined ? [] : catalogHits(summary.data)),
+      ...(isLocal && host.data !== undefined ? hostHits(node, host.data) : []),
+      ...pages(),
+    ];
+    return [...new Map(found.map((hit) => [hit.target, hit])).values()];
+  }, [summary.data, host.data]);
   const searchText = text.trim().toLowerCase();
   const hits = useMemo(() => bestMatches(all, searchText), [all, searchText]);
   const open = (hit: Hit | undefined): void => {
@@ -115,10 +130,13 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
     close();
     navigate(hit.target);
   };
-  const isWaiting = data === undefined && error === undefined && stale === undefined;
+  const isWaiting = (isLocal ? [summary, host] : [summary]).some(
+    ({ data, error, stale }) => (data ?? error ?? stale) === undefined,
+  );
   useEffect(() => {
-    if (isEntered && !isWaiting) open(hits[at]);
-  }, [isEntered, isWaiting]);
+    // An exact match does not wait for the containers, because Docker may not respond.
+    if (isEntered && (!isWaiting || (summary.data !== undefined && hits[at]?.name === searchText))) open(hits[at]);
+  }, [isEntered, isWaiting, summary.data]);
   return (
     <>
       <input

@@ -57,7 +57,7 @@ test("host rows list problems first and then the newest containers, and keep a c
     ['old', 'unchecked'],
   ]);
   expect(view.excluded.map(({ name }) => name)).toEqual(['agent']);
-  expect(view.stoppedCount).toBe(1);
+  expect(view.stopped).toHaveLength(1);
   expect(summarizeHost(view, true)).toBe(
     '1 container is failing and 1 other instance is critical. 1 instance is passing and 2 have no check.',
   );

@@ -1,8 +1,7 @@
 /**
  * `/v1/internal/ui/summary`: returns one compact row per service and node of a datacenter, for lists of 10,000 entries.
  * If the servers lack the `Internal.Summary` RPC or the token cannot read everything, the agent computes the summary
- * from the readable records. The response also lists this host's containers. That saves the UI a second blocking query,
- * which would occupy one of the few connections that a browser opens per host.
+ * from the readable records. The response also lists this host's containers.
  */
 import { runSliced, ShardedMap } from '../../../base/lib/index.ts';
 import {

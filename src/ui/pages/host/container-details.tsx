@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../../base/model/index.ts';
-import type { Decision } from '../../../host/registrator/index.ts';
+import type { ContainerExplanation, Decision, Skipped } from '../../../host/registrator/index.ts';
 import {
   composeUpCommand,
   asSentence,
@@ -138,8 +138,8 @@ const Back = ({ node }: { readonly node: string }): JSX.Element => (
 export function MissingContainer(props: HostProps & { readonly name: string; readonly view: HostView }): JSX.Element {
   const { name, view, ...host } = props;
   const { node, logs } = host;
-  const exclusion = view.excluded.find((each) => each.name === name);
   const container = view.containers.find((each) => each.name === name);
+  const exclusion = container?.startedAt === '' ? undefined : container?.skipped[0];
   return (
     <>
       <div>
@@ -148,10 +148,11 @@ export function MissingContainer(props: HostProps & { readonly name: string; rea
         <p>
           {exclusion === undefined
             ? 'This container is not running on this host.'
-            : `This container is ignored: ${exclusion.reason}.`}
+            : `This container is not registered: ${exclusion.reason}.`}
         </p>
         {exclusion !== undefined && exclusion.hint !== '' && <p class="muted">Hint: {exclusion.hint}.</p>}
       </div>
+      {exclusion !== undefined && <Remedies node={node} container={container!} set={exclusion.set} />}
       <ContainerRun {...host} name={name} container={container} isFailing={false} />
       {logs !== 'remote' && (
         <p class="muted">
@@ -200,6 +201,7 @@ function Failure(props: {
 }): JSX.Element {
   const { line, back, run } = props;
   const { name, label } = line.failure!;
+  const { absentServices = [] } = line;
   return (
     <>
       <div>
@@ -208,6 +210,11 @@ function Failure(props: {
         <p>
           <StatusIcon state="critical" /> <b class="crit">The container {label}.</b>
         </p>
+        {absentServices.map((service) => (
+          <p key={service} class="muted">
+            <a href={pageUrl('services', service)}>All instances of {service}</a>
+          </p>
+        ))}
       </div>
       <Notes title="Warnings" notes={line.container?.warnings} />
       {run}
@@ -224,7 +231,6 @@ function NotRegistered(props: {
   const { line, node, back, run } = props;
   const container = line.container!;
   const { reason, hint, set } = line.skipped!;
-  const apply = composeUpCommand(container);
   return (
     <>
       <div>
@@ -246,12 +252,28 @@ function NotRegistered(props: {
           </p>
         </section>
       )}
-      {set.length === 0 && (
+      {(set.length === 0 || line.skipped!.meant) && (
         <section>
           <h3>How to fix</h3>
           <p>{asSentence(hint)}</p>
         </section>
       )}
+      <Remedies node={node} container={container} set={set} />
+      <Notes title="Notes" notes={informationOf(line)} />
+    </>
+  );
+}
+
+/** Shows the settings that would register a container or one of its ports. */
+function Remedies(props: {
+  readonly node: string;
+  readonly container: ContainerExplanation;
+  readonly set: Skipped['set'];
+}): JSX.Element {
+  const { node, container, set } = props;
+  const apply = composeUpCommand(container);
+  return (
+    <>
       {set.map((setting, index) => (
         <section key={setting.name + index}>
           <h3>{setting.effect === undefined ? 'How to fix' : `This ${setting.effect}`}</h3>
@@ -274,7 +296,6 @@ function NotRegistered(props: {
           )}
         </section>
       )}
-      <Notes title="Notes" notes={informationOf(line)} />
     </>
   );
 }

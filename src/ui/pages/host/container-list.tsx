@@ -1,7 +1,7 @@
 /** The table of a host's containers beside the details of the selected one. It serves this host and every other. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
-import { bySeverity, type HostView, isInMaintenance, severityOf } from '../../../views/index.ts';
+import { absentServicesOf, bySeverity, type HostView, isInMaintenance, severityOf } from '../../../views/index.ts';
 import {
   FilterBar,
   filterText,
@@ -14,9 +14,10 @@ import {
 import { useHeldRows } from '../catalog/use-stable-rows.ts';
 import { ContainerDetails, MissingContainer } from './container-details.tsx';
 import { type LogAccess, OpenLogs } from './container-logs.tsx';
-import { groupKey, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { groupKey, groupOf, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
 import { HostTable } from './host-table.tsx';
 import type { RunHistory } from './last-exit.ts';
+import { containersWithoutRow } from './other-containers.tsx';
 
 const states: StateFilters<HostItem> = {
   problems: (item) => item.isFailing || ['critical', 'warning', 'none'].includes(severityOf(item)) || item.flaps > 0,
@@ -40,13 +41,19 @@ export function ContainerList(props: {
     const terms = termsOf(filter);
     return items.filter((item) => matchesTerms(terms, searchTextsOf(item)));
   }, [items, filter]);
+  const others = useMemo(() => {
+    const terms = termsOf(filter);
+    return containersWithoutRow(view, items).filter((each) =>
+      matchesTerms(terms, [each.name, each.image, groupKey(groupOf(each)), ...absentServicesOf(view, each)]),
+    );
+  }, [view, items, filter]);
   const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
   const { rows, containerProps } = useHeldRows(shown, ({ key }) => key, items);
   // If the URL selects no row, the panel shows the row that had the worst health when the page loaded. It keeps showing
   // that row when the health changes.
   const initialKey = useRef<string>(undefined);
   initialKey.current ??= [...items].sort((a, b) => bySeverity(severityOf(a), severityOf(b)))[0]?.key;
-  const key = selected || (initialKey.current ?? '');
+  const key = selected || (initialKey.current ?? others[0]?.name ?? '');
   // If the selected port's row no longer exists, the panel shows the first row of the same container.
   const item = items.find((each) => each.key === key) ?? items.find((each) => each.key === key.split('/')[0]);
   return (
@@ -60,7 +67,13 @@ export function ContainerList(props: {
           states={states}
           subjectOf={({ container, key: rowKey }) => container?.id ?? rowKey}
         />
-        <HostTable node={node} rows={rows} selectedKey={item?.key ?? key} view={view} />
+        <HostTable
+          node={node}
+          rows={rows}
+          selectedKey={item?.key ?? key}
+          view={view}
+          others={Object.hasOwn(states, selectedState()) ? [] : others}
+        />
         {footer}
       </div>
       <aside id="details" class="panel follows" aria-label="Details" tabIndex={-1}>
@@ -76,6 +89,14 @@ export function ContainerList(props: {
 }
 
 function searchTextsOf(item: HostItem): readonly string[] {
-  const { container, group, port } = item;
-  return [container?.name ?? '', container?.image ?? '', serviceNameOf(item), groupKey(group), port, ...tagsOf(item)];
+  const { container, group, port, absentServices = [] } = item;
+  return [
+    container?.name ?? '',
+    container?.image ?? '',
+    serviceNameOf(item),
+    ...absentServices,
+    groupKey(group),
+    port,
+    ...tagsOf(item),
+  ];
 }

@@ -2,7 +2,7 @@
  * The host page before the first service is registered. It shows how to start a container and a preview of the
  * resulting row.
  */
-import type { JSX } from 'preact';
+import type { ComponentChildren, JSX } from 'preact';
 import { CliCommand } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { SplitTable, Row } from '../../components/split-table.tsx';
@@ -22,8 +22,10 @@ export function EmptyHost(props: {
   readonly title: JSX.Element;
   readonly address: string;
   readonly hasSelector: boolean;
+  /** The rows that follow the instructions. */
+  readonly children: ComponentChildren;
 }): JSX.Element {
-  const { title, address, hasSelector } = props;
+  const { title, address, hasSelector, children } = props;
   return (
     <div class="list">
       {title}
@@ -72,6 +74,7 @@ export function EmptyHost(props: {
             last={<small>nginx</small>}
           />
         </div>
+        {children}
       </SplitTable>
     </div>
   );

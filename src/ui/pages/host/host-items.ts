@@ -10,7 +10,7 @@ import {
   bySeverity,
   type HostRow,
   type HostView,
-  rowsWithFailures,
+  selectableRows,
   severityOf,
   type State,
   worstOf,
@@ -86,7 +86,7 @@ export function flappingServices(events: readonly TimelineEvent[], nowMs: number
  */
 export function hostItems(view: HostView, flapping: ReadonlyMap<string, number>): readonly HostItem[] {
   const failingIds = new Set<string | undefined>(view.failing.map(({ id }) => id));
-  const items = rowsWithFailures(view).map((row): HostItem => {
+  const items = selectableRows(view).map((row): HostItem => {
     const flaps = row.skipped === undefined ? (flapping.get(serviceIdOf(row)) ?? 0) : 0;
     return { ...row, flaps, isFailing: failingIds.has(row.container?.id), group: groupOf(row.container) };
   });

@@ -4,11 +4,13 @@ import { exitFindings, memoryFindings, runsWithoutEngine } from '../../../views/
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { FindingList } from '../catalog/finding-list.tsx';
+import { ExampleLink } from '../catalog/example-link.tsx';
 import { ContainerList } from './container-list.tsx';
 import { EmptyHost } from './empty-host.tsx';
 import { EmptyTask } from './empty-task.tsx';
 import { EmptyWithoutEngine } from './empty-without-engine.tsx';
 import { EngineFacts, HostTitle, isEngineDown, isTaskSidecar } from './host-title.tsx';
+import { containersWithoutRow, OtherContainers } from './other-containers.tsx';
 import { type Host, useHost } from './use-host.ts';
 
 export function HostPage({ node, selected }: { readonly node: string; readonly selected: string }): JSX.Element {
@@ -36,21 +38,27 @@ function Containers(props: { readonly node: string; readonly selected: string; r
     <>
       <HostTitle node={node} registrator={registrator} view={view}>
         {!hasFactsBelow && engineFacts}
+        <ExampleLink services={view.rows.flatMap(({ own }) => own ?? [])} />
       </HostTitle>
       <Failures node={node} host={host} />
     </>
   );
-  if (items.length === 0 && selected === '') {
+  const hasSelector = Boolean(registrator.settings.labelSelector);
+  // A user who has named a service needs its container's remedy, and not the first steps. A selector excludes on purpose.
+  const isServiceWanted =
+    !hasSelector &&
+    view.containers.some(
+      ({ startedAt, requestedNames, isIgnored }) => startedAt !== '' && requestedNames && !isIgnored,
+    );
+  if (items.length === 0 && selected === '' && !isServiceWanted) {
     if (isWithoutEngine) return <EmptyWithoutEngine title={title} />;
     if (isEngineDown(registrator)) return title;
     if (isTaskSidecar(registrator)) return <EmptyTask title={title} />;
     const { ipv4, ipv6 } = registrator.hostAddress;
     return (
-      <EmptyHost
-        title={title}
-        address={ipv4 ?? ipv6 ?? 'ADDRESS'}
-        hasSelector={Boolean(registrator.settings.labelSelector)}
-      />
+      <EmptyHost title={title} address={ipv4 ?? ipv6 ?? 'ADDRESS'} hasSelector={hasSelector}>
+        <OtherContainers node={node} view={view} containers={containersWithoutRow(view, items)} />
+      </EmptyHost>
     );
   }
   const logs = registrator.settings.exposeLogs ? 'enabled' : 'disabled';

@@ -1,16 +1,15 @@
 /** The table of the host page, with a heading for each Compose project and ECS task. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
+import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import {
   capitalize,
   count,
-  describeDeployed,
   formatList,
   hostPort,
-  ignoredContainers,
   type HostRow,
   type HostView,
-  rowsWithFailures,
+  selectableRows,
   shortImage,
   shownStateOf,
   summarizeWarnings,
@@ -25,9 +24,10 @@ import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import { DirectAddress } from '../catalog/private-ports.tsx';
 import { type Heading, headingPx, HeadingRow, withHeadings } from '../catalog/row-groups.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
-import { NoMatchRow, twoLineRowPx, VirtualRows, WideRow } from '../catalog/shared-row-components.tsx';
+import { NoMatchRow, twoLineRowPx, VirtualRows } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { groupKey, groupOf, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { OtherContainers } from './other-containers.tsx';
 
 export const hostColumns = namedCells('Service and container', 'Health', 'Address', 'Image and tags');
 
@@ -39,14 +39,16 @@ export function HostTable(props: {
   readonly rows: readonly HeldRow<HostItem>[];
   readonly selectedKey: string;
   readonly view: HostView;
+  /** The containers without a row that match the filter. */
+  readonly others: readonly ContainerExplanation[];
 }): JSX.Element {
-  const { node, rows, selectedKey, view } = props;
+  const { node, rows, selectedKey, view, others } = props;
   const entries = useMemo(() => withHeadings(rows, ({ group }) => groupKey(group)), [rows]);
   const heights = useMemo(() => entries.map((entry) => ('items' in entry ? headingPx : twoLineRowPx)), [entries]);
   const widthPx = useMemo(
     () =>
       nameWidthPx(
-        rowsWithFailures(view).map((row) => serviceNameOf(row) || shortNameOf(row)),
+        selectableRows(view).map((row) => serviceNameOf(row) || failureNameOf(row)),
         view.rows.map((row) => `${shortNameOf(row)}, up 00 days`),
       ),
     [view],
@@ -67,8 +69,10 @@ export function HostTable(props: {
           )
         }
       </VirtualRows>
-      {rows.length === 0 && view.rows.length + view.failing.length > 0 && <NoMatchRow what="containers" />}
-      <OtherContainers view={view} />
+      {rows.length + others.length === 0 && view.rows.length + view.containers.length + view.failing.length > 0 && (
+        <NoMatchRow what="containers" />
+      )}
+      <OtherContainers node={node} view={view} containers={others} />
     </SplitTable>
   );
 }
@@ -85,32 +89,6 @@ function GroupRow(props: { readonly heading: Heading<HostItem>; readonly view: H
       {group && `${group.kind}, ${count(containers, 'container')}`}{' '}
       {faults.length > 0 && <b class="crit">{faults.join(', ')}</b>}
     </HeadingRow>
-  );
-}
-
-function OtherContainers({ view }: { readonly view: HostView }): JSX.Element | null {
-  const { deployed, stoppedCount } = view;
-  const excluded = ignoredContainers(view);
-  if (excluded.length === 0 && deployed.length === 0 && stoppedCount === 0) return null;
-  return (
-    <WideRow>
-      <div class="muted">
-        {deployed.length > 0 && <p>Also deployed: {describeDeployed(view)}</p>}
-        {excluded.length > 0 && (
-          <details>
-            <summary>Ignored containers: {formatList(excluded.map(({ name }) => name))}</summary>
-            <ul>
-              {excluded.map(({ name, reason }) => (
-                <li key={name}>
-                  {name}: {reason}
-                </li>
-              ))}
-            </ul>
-          </details>
-        )}
-        {stoppedCount > 0 && `${count(stoppedCount, 'container')} not running`}
-      </div>
-    </WideRow>
   );
 }
 
@@ -176,6 +154,8 @@ function UnregisteredRow({ row: { item, isRemoved, key }, node, isSelected }: It
       )}
     </>
   );
+  // If the container has a port, the reason why that is not registered matters more than a warning.
+  const warning = isRemoved || !item.skipped!.meant ? '' : summarizeWarnings(item);
   const explanation = (
     <>
       {item.isFailing && !isRemoved && <DividerIcon state="critical" />}
@@ -183,7 +163,13 @@ function UnregisteredRow({ row: { item, isRemoved, key }, node, isSelected }: It
       <RowLink node={node} rowKey={key}>
         Not registered
       </RowLink>
-      <small>{isRemoved ? 'Removed' : capitalize(item.skipped!.reason)}</small>
+      {warning === '' ? (
+        <small>{isRemoved ? 'Removed' : capitalize(item.skipped!.reason)}</small>
+      ) : (
+        <small title={warning}>
+          <b class="warn">Warning:</b> {warning}
+        </small>
+      )}
     </>
   );
   const cells = [
@@ -194,6 +180,8 @@ function UnregisteredRow({ row: { item, isRemoved, key }, node, isSelected }: It
   return <Row on={isSelected} cells={cells} />;
 }
 
+const failureNameOf = (row: HostRow): string => formatList(row.absentServices ?? []) || shortNameOf(row);
+
 /** The row of a failing container that has no service, such as a worker or one that has crashed. */
 function FailureRow({ row: { item, isRemoved, key }, node, isSelected }: ItemRowProps): JSX.Element {
   const { name, image } = item.container!;
@@ -202,10 +190,10 @@ function FailureRow({ row: { item, isRemoved, key }, node, isSelected }: ItemRow
       isSelected={isSelected}
       name={
         <RowLink node={node} rowKey={key}>
-          {shortNameOf(item)}
+          {failureNameOf(item)}
         </RowLink>
       }
-      note={<span title={name}>no service</span>}
+      note={item.absentServices?.length ? <ContainerName item={item} /> : <span title={name}>no service</span>}
       health={isRemoved ? { ...removedHealth, label: 'no longer failing' } : item.health}
       third=""
       last={<small title={image}>{shortImage(image)}</small>}

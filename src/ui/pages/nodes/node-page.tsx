@@ -98,7 +98,8 @@ function NodeDetails(props: NodeProps & { readonly selected: string }): JSX.Elem
     [node, report, hasSuccessor],
   );
   const items = useMemo(() => (view === undefined ? [] : hostItems(view, new Map())), [view]);
-  if (view === undefined || report?.isRegistering !== true || items.length === 0) return <CatalogNode {...props} />;
+  if (view === undefined || report?.isRegistering !== true || items.length + view.containers.length === 0)
+    return <CatalogNode {...props} />;
   const summary = <HostSummary view={view} text={summarizeHost(view, true)} />;
   return (
     <ContainerList

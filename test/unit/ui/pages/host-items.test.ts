@@ -18,7 +18,16 @@ test("failures come first, and a project's and a container's rows stay together"
     row('shop-web/443', 'critical'),
   ];
   const keys = hostItems(
-    { rows, containers: [], excluded: [], deployed: [], failing: [], hasFindings: false, stoppedCount: 0 },
+    {
+      rows,
+      containers: [],
+      excluded: [],
+      deployed: [],
+      failing: [],
+      hasFindings: false,
+      stopped: [],
+      formerServices: new Map(),
+    },
     new Map(),
   ).map(({ key }) => key);
   expect(keys).toEqual(['shop-web/80', 'shop-web/443', 'shop-api', 'alone', 'blog-db', 'blog-web']);
