@@ -21,8 +21,6 @@ export interface ContainerPort {
   readonly clusterPort: number | undefined;
   /** The service's address on this host if the container publishes the port, and otherwise undefined. */
   readonly publishedOn: string | undefined;
-  /** Whether the cluster port admits only members and the allowed networks, although the port is published. */
-  readonly isRestricted?: boolean | undefined;
   /** The networks whose containers may connect, if the port is private. */
   readonly privateTo?: readonly string[] | undefined;
   /** Whether the container has only internal networks. Only a private port can be there. */

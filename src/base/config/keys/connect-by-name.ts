@@ -83,7 +83,7 @@ export const connectByNameKeys = {
   'cluster_ports.range': clusterPortRange,
   'cluster_ports.allowed_networks': list('clusterPorts.allowedNetworks', {
     convert: toIpv4Networks,
-    help: "The IPv4 networks that may connect to this host's unpublished cluster ports, in addition to the members of the datacenter.",
+    help: "The IPv4 networks that may connect to this host's cluster ports, in addition to the members of the datacenter.",
   }),
   'cluster_ports.docker_accepts_mark': bool('clusterPorts.dockerAcceptsMark', {
     help: "Declares that Docker accepts packets with the mark `0x1000000`. Set it with Docker's nftables backend and `bridge-accept-fwmark`. With iptables, it applies only if the agent cannot add its rule to `DOCKER-USER`.",

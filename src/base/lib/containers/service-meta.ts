@@ -6,7 +6,7 @@ import { hostNetwork } from './private-ports.ts';
 export const callMetaKeys = {
   /** The host port that the agent's table translates to the container. Unlike Docker's, it identifies the service. */
   clusterPort: 'portolan-cluster-port',
-  /** A `ClusterPortAccess`. It is omitted if the cluster port is as open as the published one. */
+  /** A `ClusterPortAccess`. It is always `members` for a published port, which other datacenters call instead. */
   access: 'portolan-cluster-access',
   /** The networks whose containers may call a private port, separated by commas. It is {@link hostNetwork} if there are none. */
   privateTo: 'portolan-private-to',
@@ -20,8 +20,10 @@ export const callMetaKeys = {
   project: 'portolan-project',
   /** The name of the container's Compose service, if the project's containers on other hosts may call it by that name. */
   shortName: 'portolan-short-name',
-  /** It is `true` if deploy/cluster.sh has derived the container's ports, so that it must behave as on one host. */
+  /** It is `true` if deploy/cluster.sh has derived the container's ports, so that its short name must behave as on one host. */
   derived: 'portolan-derived',
+  /** It is `true` if a service with a short name has `derived` only because its published port has a cluster port. */
+  anyPort: 'portolan-any-port',
   /** It is `true` if `SERVICE_SHARED_NAME` declares that other projects use the service's name on purpose. */
   sharedName: 'portolan-shared-name',
   /** A digest of the container's writable volumes and bind mounts. It is omitted if there are none. */
@@ -64,6 +66,7 @@ interface ServiceMeta {
   readonly baseName: string | undefined;
   readonly project: string | undefined;
   readonly shortName: string | undefined;
+  /** It is meaningful only together with a short name. */
   readonly isDerived: boolean;
   readonly isNameShared: boolean;
   readonly volumes: string | undefined;
@@ -87,7 +90,7 @@ export function readServiceMeta(meta: Readonly<Record<string, string>> | null | 
     baseName: meta?.[callMetaKeys.baseName],
     project: meta?.[callMetaKeys.project],
     shortName: meta?.[callMetaKeys.shortName],
-    isDerived: meta?.[callMetaKeys.derived] === 'true',
+    isDerived: meta?.[callMetaKeys.derived] === 'true' && meta[callMetaKeys.anyPort] !== 'true',
     isNameShared: meta?.[callMetaKeys.sharedName] === 'true',
     volumes: meta?.[callMetaKeys.volumes],
     hasSeparateVolumes: meta?.[callMetaKeys.separateVolumes] === 'true',

@@ -155,7 +155,6 @@ export class PortTranslations {
           firewall: engine.firewall,
           clusterPort,
           publishedOn: isPublished ? definition.address : undefined,
-          ...(translation.isRestricted && { isRestricted: true }),
           ...(privateTo && { privateTo, isOnInternalNetwork }),
         },
       ];

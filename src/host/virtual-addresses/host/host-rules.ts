@@ -7,7 +7,7 @@ import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText, outermost } from '../ipv4.ts';
 import { PrivateCalls, type PrivateCallsOptions } from '../private/private-calls.ts';
 import { tagsOf } from '../private/tags.ts';
-import { interfaceElement, isOpenToAll, markElements, memberElements, portElements } from '../table/elements.ts';
+import { interfaceElement, markElements, memberElements, portElements } from '../table/elements.ts';
 import { readInterfaces, readMarking } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText } from '../table/routes.ts';
@@ -17,9 +17,10 @@ import { emptyPart, type HostPart, hostPartOf, type PortPath } from './host-part
 import { checkForwarding, type HostProblemsOptions, reportNetworks, reportPorts } from './host-problems.ts';
 import { type LocalService, readInheritedPorts } from './inherited-ports.ts';
 import { memberAddressesOf } from './members.ts';
+import { OpenPorts } from './open-ports.ts';
 import { documentOf, type SavedState, savedStateFile } from './saved-state.ts';
 
-/** How long the registration of the first unpublished port waits for the list of members, in ms. */
+/** How long the registration of the first cluster port waits for the list of members, in ms. */
 const membersWaitMs = 1000;
 /** How often Docker's filter is checked while nothing changes, in ms. The periodic check rounds it up to 8 s. */
 const filterIntervalMs = 7000;
@@ -64,6 +65,7 @@ export class HostRules {
   readonly #parts: HostRulesParts;
   readonly #filter: DockerFilter;
   readonly #bridgePorts: BridgePorts;
+  readonly #openPorts: OpenPorts;
   readonly #file: StateFile<SavedState>;
   /** The values from which the part was last derived and saved. */
   #inputs: readonly unknown[] = [];
@@ -85,6 +87,7 @@ export class HostRules {
     this.#parts = parts;
     this.#filter = new DockerFilter(options);
     this.#bridgePorts = new BridgePorts(options, parts.kernel);
+    this.#openPorts = new OpenPorts(options, parts.kernel);
     this.privateCalls = new PrivateCalls(options, parts.kernel, () => this.update());
     this.#file = savedStateFile(options.files, options.logger);
   }
@@ -101,7 +104,11 @@ export class HostRules {
     const inherited = file.value === undefined ? await readInheritedPorts(nft, localServices()) : undefined;
     const { ports, members, bridgePorts, networks = {}, callers = [] } = (file.value ?? inherited)!;
     // The rule that an earlier process has left may need the mark, until this one has checked it.
-    const [needsMark] = await Promise.all([readMarking(nft), this.#bridgePorts.inherit(ports)]);
+    const [needsMark] = await Promise.all([
+      readMarking(nft),
+      this.#bridgePorts.inherit(ports),
+      this.#openPorts.inherit(),
+    ]);
     this.#setFilterState({ ...openFilter, needsMark });
     this.#setMembers(members);
     this.#withoutSavedPort = inherited?.withoutClusterPort ?? new Set();
@@ -248,8 +255,10 @@ export class HostRules {
     const previous = this.part;
     const part = (this.part = hostPartOf(snapshot, preparation, previous));
     this.#byEndpoint = new Map([...part.paths.values()].map(({ port }) => [endpointText(port), port]));
-    if (!snapshot.ports.every(isOpenToAll)) this.#firstMembers ??= this.#followMembers();
+    const needsMembers = snapshot.ports.some(({ clusterPort }) => clusterPort !== undefined);
+    if (needsMembers) this.#firstMembers ??= this.#followMembers();
     this.#writeChanges(previous, part);
+    this.#openPorts.retain(snapshot.ports);
     this.privateCalls.writeGrants();
     const realNetworks = outermost(part.realNetworks.map(({ destination }) => destination));
     this.#parts.kernel.setLayout({ range: cidrText(range), realNetworks, allowedNetworks: outermost(allowedNetworks) });
@@ -266,13 +275,7 @@ export class HostRules {
       return old?.port !== path?.port || old?.kind !== path?.kind;
     });
     onChange(changed);
-    for (const id of changed) {
-      const path = after.paths.get(id);
-      // The inherited table may have this port open to all. The members' calls would fail until the table knows them.
-      if (path?.port.isRestricted === true && before.paths.has(id) && this.#members.length === 0)
-        void this.#firstMembers?.then(() => this.#writePort(id, this.part.paths.get(id)));
-      else this.#writePort(id, path);
-    }
+    for (const id of changed) this.#writePort(id, after.paths.get(id));
     for (const name of new Set([...after.bridges, ...before.bridges]))
       kernel.set(bridgeOwner(name), () => (after.bridges.includes(name) ? [interfaceElement(name)] : []));
   }
@@ -303,7 +306,10 @@ export class HostRules {
     const first = new Promise<void>((resolve) => {
       list.follow(this.#parts.signal, () => {
         // The catalog of a new or restored cluster is empty until the leader has added the members.
-        if (list.entries.size > 0) this.#setMembers(memberAddressesOf(list.entries.values()));
+        if (list.entries.size > 0) {
+          this.#setMembers(memberAddressesOf(list.entries.values()));
+          this.#openPorts.closeSoon(this.#parts.signal);
+        }
         this.#save();
         resolve();
       });

@@ -6,7 +6,7 @@ import type { NodeService } from '../../../base/model/index.ts';
 import { type Nft, parsePriority } from '../table/nft.ts';
 import type { SavedState } from './saved-state.ts';
 
-export type LocalService = Pick<NodeService, 'ID' | 'Service' | 'Meta'>;
+export type LocalService = Pick<NodeService, 'ID' | 'Service' | 'Meta' | 'Address' | 'Port'>;
 
 export interface InheritedPorts extends SavedState {
   /** The IDs of the services whose containers the table does not tell. */
@@ -27,10 +27,9 @@ export async function readInheritedPorts(nft: Nft, services: readonly LocalServi
   const privatePorts = new Set(await list('private_cluster_ports'));
   const clusterPorts = [...(await list('cluster_ports')), ...privatePorts];
   if (clusterPorts.length === 0) return { ports: [], members, withoutClusterPort };
-  const [targets, owners, openPorts] = await Promise.all([list('targets'), list('port_owners'), list('open_ports')]);
+  const [targets, owners] = await Promise.all([list('targets'), list('port_owners')]);
   const endpoints = new Map(targets.map(({ key, value }) => [parsePriority(key[0]!), value]));
   const hardwareAddresses = new Map(owners.map(({ key }) => [parsePriority(key[0]!), key[1]!]));
-  const publishedOn = new Map(openPorts.map(({ key }) => [Number(key[1]), key[0]!]));
   const localTargets = new Set((await list('local_targets')).map(({ key }) => parsePriority(key[0]!)));
   const internal = new Set(privatePorts.size > 0 ? (await list('internal_targets')).map(({ key }) => key[0]) : []);
   const ports = clusterPorts.map((element): ContainerPort => {
@@ -38,7 +37,8 @@ export async function readInheritedPorts(nft: Nft, services: readonly LocalServi
     const [clusterPort, number] = [Number(key[0]), parsePriority(value[0]!)];
     const [address = '', port] = endpoints.get(number) ?? [];
     // With its service's ID, the port receives this host's own calls directly. It must have done so before.
-    const service = localTargets.has(number) ? byClusterPort.get(clusterPort) : undefined;
+    const registered = byClusterPort.get(clusterPort);
+    const service = localTargets.has(number) ? registered : undefined;
     const { privateTo = [] } = readServiceMeta(service?.Meta);
     return {
       serviceId: service?.ID ?? `cluster port ${clusterPort}`,
@@ -48,7 +48,7 @@ export async function readInheritedPorts(nft: Nft, services: readonly LocalServi
       run: unknownRun,
       engine: 'docker',
       clusterPort,
-      publishedOn: publishedOn.get(clusterPort),
+      publishedOn: registered?.Port === clusterPort ? undefined : registered?.Address,
       ...(privatePorts.has(element) && { privateTo, isOnInternalNetwork: internal.has(address) }),
     };
   });

@@ -1,4 +1,4 @@
-/** Determines the addresses from which the members of a datacenter send. Only they may use unpublished cluster ports. */
+/** Determines the addresses from which the members of a datacenter send. Only they may use cluster ports. */
 import { inRange } from '../../../base/lib/index.ts';
 import { type InterfaceAddress, type ListEntry, memberMetaKeys, otherAddressesMax } from '../../../base/model/index.ts';
 import { ipv4Of } from '../ipv4.ts';

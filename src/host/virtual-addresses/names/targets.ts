@@ -86,7 +86,7 @@ function targetOf(
   inherited: ReadonlySet<string>,
 ): Candidate['target'] {
   const { Node, Service } = instance;
-  const { container, protocol, clusterPort, access, privateTo, isDerived } = readServiceMeta(Service.Meta);
+  const { container, protocol, clusterPort, access, privateTo } = readServiceMeta(Service.Meta);
   if (protocol === 'udp') return { reason: 'It is a UDP port.' };
   const isLocal = isOwn(instance, name, host);
   const path = isLocal && container !== undefined ? host.pathTo(Service.ID) : undefined;
@@ -105,9 +105,10 @@ function targetOf(
   if (name.datacenter !== host.datacenter && privateTo !== undefined) {
     return { reason: 'Its port is private, so only its own datacenter can call it.' };
   }
+  // A port that is also published is registered with that number.
+  if (name.datacenter !== host.datacenter && clusterPort !== undefined && Service.Port !== clusterPort)
+    return registered;
   if (name.datacenter !== host.datacenter && access === 'members') {
-    // A derived port can also be published, and is then registered with that number.
-    if (isDerived && Service.Port !== clusterPort) return registered;
     return {
       reason: 'Its port is unpublished, and its host sets no cluster_ports.allowed_networks for other datacenters.',
     };

@@ -69,10 +69,6 @@ function privateRouteElements(address: string, { byPort, anyPort }: Routes): rea
   ];
 }
 
-/** Returns whether a port admits other machines than the members and the allowed networks. */
-export const isOpenToAll = ({ publishedOn, isRestricted }: ContainerPort): boolean =>
-  publishedOn !== undefined && isRestricted !== true;
-
 /**
  * Makes a port's cluster port, if it has one, lead to its container.
  * @param isDirect whether connections pass Docker's filter on their way to the container. Other hosts can reach a
@@ -92,7 +88,6 @@ export function portElements(
   if (isDirect) elements.push({ set: 'local_targets', key: number });
   if (privateTo !== undefined) elements.push(...guardElements(port, [hostNetwork, ...privateTo].flatMap(tagsOf)));
   if (clusterPort === undefined) return elements;
-  if (isOpenToAll(port)) elements.push({ set: 'open_ports', key: `${publishedOn} . ${clusterPort}` });
   return [
     ...elements,
     {

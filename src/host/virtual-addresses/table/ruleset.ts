@@ -42,7 +42,7 @@ export interface Layout {
   readonly range: string;
   /** The parts of the range whose traffic must pass. */
   readonly realNetworks: readonly string[];
-  /** The networks that may use unpublished cluster ports. */
+  /** The networks that may use cluster ports. */
   readonly allowedNetworks: readonly string[];
 }
 
@@ -157,9 +157,10 @@ const tableText = ({ range, realNetworks, allowedNetworks }: Layout): string => 
   set name_owners { typeof ip daddr . ether saddr; }
   map cluster_ports { typeof tcp dport : meta priority; }
   set port_owners { typeof meta priority . ether saddr; }
-  # The cluster port of a published port is open to all, unless it is derived. The others are for members and the configured networks.
-  set open_ports { typeof ip daddr . tcp dport; }
+  # Cluster ports admit only the members and the configured networks.
   set members { typeof ip saddr; }
+  # The cluster ports that version 0.10.0 has left open to all. The set is empty, except for the first seconds after an upgrade.
+  set open_ports { typeof ip daddr . tcp dport; }
   # The protocols whose packets get the mark for Docker's filter. It is empty wherever the label is enough.
   set marked { typeof meta l4proto; }
 

@@ -9,6 +9,7 @@ const omittedKeys = new Set<string>([
   callMetaKeys.baseName,
   callMetaKeys.shortName,
   callMetaKeys.derived,
+  callMetaKeys.anyPort,
   callMetaKeys.clusterPort,
   callMetaKeys.privateTo,
   callMetaKeys.volumes,

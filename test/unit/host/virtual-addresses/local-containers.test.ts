@@ -135,10 +135,7 @@ describe('local instances', () => {
       '172.17.0.2:80',
       '172.17.0.3:5432',
     ]);
-    expect([host.kernel.keys('members'), host.kernel.keys('open_ports')]).toEqual([
-      ['10.0.0.1'],
-      [`${ownAddress} . 56001`],
-    ]);
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1']);
 
     const earlierBatches = host.kernel.batches.length;
     await host.setLocal([db, fixed], ports.slice(1));
@@ -209,13 +206,13 @@ describe('cluster ports', () => {
     expect(host.kernel.clusterPort(56_001)).toBe('172.17.0.2:80');
   });
 
-  test('a published port is open on its address, and an unpublished one is not', async () => {
+  test('no cluster port is open to all, even beside a published port', async () => {
     await host.setLocal([web, db], [webPort, dbPort]);
     expect([host.kernel.clusterPort(56_001), host.kernel.clusterPort(56_002)]).toEqual([
       '172.17.0.2:80',
       '172.17.0.3:5432',
     ]);
-    expect(host.kernel.keys('open_ports')).toEqual([`${ownAddress} . 56001`]);
+    expect(host.kernel.keys('open_ports')).toEqual([]);
     expect(host.kernel.keys('port_owners')).toContain(`${host.kernel.numberOf('172.17.0.3:5432')} . aa:00:00:00:00:02`);
   });
 
@@ -229,8 +226,32 @@ describe('cluster ports', () => {
     expect(host.kernel.keys('members')).toEqual(['10.0.0.1', '10.9.0.1']);
   });
 
-  test('a host without unpublished ports does not follow the nodes', async () => {
+  test('the cluster port of a published port admits the members', async () => {
+    await addNode('a', '10.0.0.1');
     await host.setLocal([web], [webPort]);
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1']);
+  });
+
+  test('a port that 0.10.0 has left open is closed only after the members are known', async () => {
+    const key = `${ownAddress} . 56001`;
+    await host.setLocal([web], [webPort]);
+    host.virtual.stop();
+    await addNode('a', '10.0.0.1');
+    host.kernel.sets!.get('open_ports')!.set(key, '');
+    host.cutOff();
+    await host.restart();
+    await host.setLocal([web], [webPort]);
+    await host.clock.advance(60_000);
+    expect([host.kernel.keys('members'), host.kernel.keys('open_ports')]).toEqual([[], [key]]);
+    host.reconnect();
+    while (host.kernel.keys('members').length === 0) await host.clock.advance(1000);
+    expect(host.kernel.keys('open_ports')).toEqual([key]);
+    await host.clock.advance(16_000);
+    expect([host.kernel.keys('members'), host.kernel.keys('open_ports')]).toEqual([['10.0.0.1'], []]);
+  });
+
+  test('a host without cluster ports does not follow the nodes', async () => {
+    await host.setLocal([web], [{ serviceId: 'web' }]);
     expect(host.requests.map(({ method }) => method)).not.toContain('Internal.MemberChanges');
   });
 

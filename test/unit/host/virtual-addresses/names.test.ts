@@ -265,10 +265,20 @@ describe('other datacenters', () => {
   });
 
   test('an unpublished port is used only if its host allows other networks', async () => {
-    await host.register('db', '10.0.0.1', withClusterPort({ 'portolan-cluster-access': 'members' }));
-    await host.register('db', '10.0.0.2', withClusterPort({ 'portolan-cluster-access': 'networks' }));
-    await host.register('db', '10.0.0.3', withClusterPort());
-    expect(await host.targets('db', 1, inBranch)).toEqual(['10.0.0.2:56001', '10.0.0.3:56001']);
+    const unpublished = (access: string) => ({
+      Port: 56_001,
+      ...withClusterPort({ 'portolan-cluster-access': access }),
+    });
+    await host.register('db', '10.0.0.1', unpublished('members'));
+    await host.register('db', '10.0.0.2', unpublished('networks'));
+    expect(await host.targets('db', 1, inBranch)).toEqual(['10.0.0.2:56001']);
+  });
+
+  test('a published port is used instead of its cluster port', async () => {
+    await host.register('web', '10.0.0.1', withClusterPort({ 'portolan-cluster-access': 'members' }));
+    await host.register('web', '10.0.0.2', withClusterPort({ 'portolan-cluster-access': 'networks' }));
+    await host.register('web', '10.0.0.3', withClusterPort());
+    expect(await host.targets('web', 1, inBranch)).toEqual(['10.0.0.1:3000', '10.0.0.2:3000', '10.0.0.3:3000']);
   });
 
   test('a WAN address is used with the published port', async () => {

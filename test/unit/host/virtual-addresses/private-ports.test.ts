@@ -129,28 +129,6 @@ describe('the cluster port of a derived, published port', () => {
     'portolan-derived': 'true',
   });
 
-  test('is closed to other machines only once the table has the members', async () => {
-    const [service, port] = [
-      { Service: 'web', Port: 8080, Meta },
-      { serviceId: 'web', clusterPort: 56_001 },
-    ];
-    await host.single.call('Catalog.Register', {
-      Node: 'peer',
-      ID: '00000000-0000-4000-8000-000000000001',
-      Address: '10.0.0.1',
-    });
-    await host.setLocal([service], [port]);
-    const admitted: boolean[] = [];
-    host.kernel.onWrite = () =>
-      admitted.push([...host.kernel.keys('open_ports'), ...host.kernel.keys('members')].length > 0);
-    await host.setLocal([service], [{ ...port, isRestricted: true }]);
-    expect([host.kernel.keys('open_ports'), host.kernel.keys('cluster_ports'), new Set(admitted)]).toEqual([
-      [],
-      ['56001'],
-      new Set([true]),
-    ]);
-  });
-
   test('is replaced by the published port for another datacenter', async () => {
     await host.register('web', '10.0.0.1', { Port: 8080, Meta });
     expect([await host.targets('web'), await host.targets('web', 1, { datacenter: 'dc2' })]).toEqual([

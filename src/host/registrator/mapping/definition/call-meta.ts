@@ -16,20 +16,22 @@ export function callMeta(
 ): Record<string, string> {
   const { facts, settings, clusterLabel } = context;
   const { baseName, shortName, applied } = draft;
+  const isDerived = clusterLabel?.derived !== undefined;
+  // Version 0.10.0 in another datacenter calls the published port only if the access is "members" and the port is derived.
+  const hasBothPorts = translation?.isPublished === true && translation.clusterPort !== undefined;
   const pairs = [
     [callMetaKeys.clusterPort, translation?.clusterPort?.toString()],
     [callMetaKeys.privateTo, translation?.privateTo && (translation.privateTo.join(',') || hostNetwork)],
-    [
-      callMetaKeys.access,
-      translation?.isPublished === false || translation?.isRestricted ? settings.clusterPortAccess : undefined,
-    ],
+    [callMetaKeys.access, hasBothPorts ? 'members' : translation?.isPublished === false && settings.clusterPortAccess],
+    [callMetaKeys.anyPort, hasBothPorts && !isDerived && shortName !== undefined && 'true'],
+    [callMetaKeys.derived, hasBothPorts && 'true'],
     [callMetaKeys.hostPort, translation?.clusterPort === undefined ? hostPortKind(context, draft) : undefined],
     [callMetaKeys.address, isDynamicAddress(facts, draft.located.address) ? 'dynamic' : undefined],
     [callMetaKeys.baseName, baseName],
     [callMetaKeys.sharedName, applied.flag('shared_name')?.value === true ? 'true' : undefined],
     [callMetaKeys.project, labelsOf(facts.inspect)[composeLabels.project]],
     [callMetaKeys.shortName, shortName],
-    [callMetaKeys.derived, clusterLabel?.derived && 'true'],
+    [callMetaKeys.derived, isDerived && 'true'],
     [callMetaKeys.separateVolumes, applied.flag('separate_volumes')?.value === true ? 'true' : undefined],
     [callMetaKeys.volumes, volumesDigest(facts.inspect)],
   ] as const;

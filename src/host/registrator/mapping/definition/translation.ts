@@ -13,8 +13,6 @@ export interface Translation extends BridgeEndpoint {
   /** The container's port. */
   readonly port: number;
   readonly isPublished: boolean;
-  /** Whether the cluster port admits only members and the allowed networks, although the port is published. */
-  readonly isRestricted?: true;
   /** The networks whose containers may connect, if the port is private. */
   readonly privateTo?: readonly string[];
   readonly isOnInternalNetwork?: boolean;
@@ -46,17 +44,7 @@ export function translationOf(context: ContainerContext, draft: ServiceDraft): T
   const access = isPrivate
     ? { privateTo: permittedNetworksOf(facts, context.notes), isOnInternalNetwork: 'reason' in bridge }
     : {};
-  // The user's firewall rules know only the published port.
-  const isRestricted = isPublished && clusterPort !== undefined && clusterLabel?.derived !== undefined;
-  return {
-    ...endpoint,
-    port: candidate.port,
-    isPublished,
-    requestKey,
-    clusterPort,
-    ...access,
-    ...(isRestricted && { isRestricted }),
-  };
+  return { ...endpoint, port: candidate.port, isPublished, requestKey, clusterPort, ...access };
 }
 
 export function isInRoutingMesh({ facts, settings }: ContainerContext, { candidate, applied }: ServiceDraft): boolean {

@@ -191,7 +191,11 @@ describe("Portolan's pairs", () => {
     ['a port that is published only with IPv6 can be dynamic', { ...published('[fd00::9]:21000', '') }, dynamicPort],
     ["the request of a network's owner counts", { publish: {}, expose: ['80'], owner: web }, network],
     ['a port of the routing mesh is not dynamic', { publish: {}, facts: { mesh } }, {}],
-    ['a dynamic port with a cluster port needs only that', { ...published('21000', ''), facts: granted }, clusterPort],
+    [
+      'a dynamic port with a cluster port has the pairs with which 0.10.0 in another datacenter calls the published port',
+      { ...published('21000', ''), facts: granted, options: { clusterPortAccess: 'networks' } },
+      { ...clusterPort, 'portolan-cluster-access': 'members', 'portolan-derived': 'true' },
+    ],
     [
       'an unpublished cluster port states who may call it',
       {

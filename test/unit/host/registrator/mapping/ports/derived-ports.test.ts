@@ -10,6 +10,7 @@ import {
   inspectOf,
   optionsOf,
 } from '../../../../../helpers/components/registrator.ts';
+import { inCompose } from '../support.ts';
 
 const settings = settingsOf(optionsOf({ clusterPortAccess: 'members' }), { id: 'E', name: 'e', podman: false });
 const files = {
@@ -55,10 +56,10 @@ test.each<[keyof typeof files, string, string, ContainerSpec]>([
   ['0.5.0', '80', 'members', published('8080')],
   ['0.5.0', '80', 'private', onLoopbackByDefault],
   ['0.5.0', '80', 'members', published('127.0.0.1:8080')],
-  ['0.5.0', '80,443', 'all', published('8080')],
-  ['own', '80', 'all', published('8080')],
+  ['0.5.0', '80,443', 'members', published('8080')],
+  ['own', '80', 'members', published('8080')],
   ['own', '80', 'members', onLoopbackByDefault],
-  ['plain', '80', 'all', published('8080')],
+  ['plain', '80', 'members', published('8080')],
 ])('with the origin %s and the label %s, port 80 has the access "%s" for %j', (origin, label, expected, spec) => {
   const { definition } = servicesOf(origin, label, spec).find(({ port }) => port === '80/tcp')!;
   const { privateTo, access = 'all' } = readServiceMeta(definition.meta);
@@ -77,4 +78,14 @@ test.each<[keyof typeof files, Record<string, string>, boolean]>([
     portRulesOf({ service: name, project }, [{ Node: { Node: 'a' }, Service: { Service: name, Meta: meta } }])[0]!
       .needsItsPort;
   expect([needsItsPort('shop'), needsItsPort()]).toEqual([isRefused, false]);
+});
+
+test.each<[keyof typeof files, boolean]>([
+  ['private', true],
+  ['own', false],
+])('with the origin %s, the short name of a published port refuses other ports: %s', (origin, isRefused) => {
+  const { name, meta = {} } = servicesOf(origin, '80', { ...published('8080'), labels: inCompose })[0]!.definition;
+  const instance = { Node: { Node: 'a' }, Service: { Service: name, Meta: meta } };
+  expect(readServiceMeta(meta)).toMatchObject({ shortName: expect.any(String), clusterPort: expect.any(Number) });
+  expect(portRulesOf({ service: name, project: 'shop' }, [instance])[0]!.needsItsPort).toBe(isRefused);
 });
