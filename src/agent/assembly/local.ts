@@ -286,6 +286,7 @@ function createRegistrators(
       options: {
         ...options,
         ownEnvironment: context.env,
+        interfaceAddresses: () => context.probes.interfaces().map(({ address }) => address),
         clusterPortAccess,
         isAdditionalEngine: index > 0,
         isOnlyEngine: engines.length === 1,

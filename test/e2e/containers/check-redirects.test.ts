@@ -1,5 +1,5 @@
 // Tests that a container cannot direct its check to another target with a redirect, a host name or the address of a
-// Docker proxy. All targets are servers of this test.
+// Docker proxy. A host name comes from the label of `use_ip_from_label`. All targets are servers of this test.
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
@@ -54,7 +54,7 @@ beforeAll(async () => {
   for (const server of servers) await once(server.listen(0, '127.0.0.1'), 'listening');
   agent = await TestAgent.start({
     mode: 'dev',
-    config: { registrator: { enabled: true, ip: '192.0.2.10' } },
+    config: { registrator: { enabled: true, ip: '192.0.2.10', use_ip_from_label: 'where' } },
     env: { DOCKER_HOST: `tcp://127.0.0.1:${portOf(dockerProxy)}` },
     nodeArgs: [`--import=data:text/javascript,${encodeURIComponent(resolver)}`],
   });
@@ -102,11 +102,20 @@ test("a redirect within the container's own host and port is followed", async ()
   expect(await redirectTo('/down')).toMatchObject({ Status: 'critical', Output: expect.stringContaining('own page') });
 });
 
+test('a redirect to the host in the Host header is followed on the same address', async () => {
+  const SERVICE_CHECK_HTTP = `/?to=${encodeURIComponent(`http://shop.test:${portOf(application)}/down`)}`;
+  const labels = { where: '127.0.0.1', SERVICE_IP: 'shop.test', SERVICE_CHECK_HTTP };
+  expect(await run({ ports: { 80: portOf(application) }, labels })).toMatchObject({
+    Status: 'critical',
+    Output: expect.stringMatching(/^HTTP GET http:\/\/127\.0\.0\.1:.* 503 /),
+  });
+});
+
 test.each(['HTTP=/', 'HTTPS=/', 'TCP=true', 'GRPC=true', 'UDP=true'])(
   'SERVICE_CHECK_%s does not connect to a host name that resolves to loopback',
   async (setting) => {
     const SERVICE_PORT = `${portOf(privateServer)}${setting.startsWith('UDP') ? '/udp' : ''}`;
-    const labels = { SERVICE_IP: 'author.test', SERVICE_PORT };
+    const labels = { where: 'author.test', SERVICE_PORT };
     expect(await run({ network: 'none', labels, env: [`SERVICE_CHECK_${setting}`] })).toMatchObject({
       Status: 'critical',
       Output: expect.stringContaining('author.test resolves to the loopback address 127.0.0.1'),
@@ -119,12 +128,12 @@ test.each([
   ['HTTP=/', application],
   ['GRPC=true', grpcApplication],
 ])('SERVICE_CHECK_%s connects to such a name if the container publishes the port', async (setting, server) => {
-  const container = { ports: { 80: portOf(server) }, labels: { SERVICE_IP: 'host.test' } };
+  const container = { ports: { 80: portOf(server) }, labels: { where: 'host.test' } };
   expect(await run({ ...container, env: [`SERVICE_CHECK_${setting}`] })).toMatchObject({ Status: 'passing' });
 });
 
 test("a check may not connect to the port of the agent's Docker proxy under another name", async () => {
-  const labels = { SERVICE_IP: 'proxy.test', SERVICE_PORT: String(portOf(dockerProxy)), SERVICE_CHECK_HTTP: '/info' };
+  const labels = { where: 'proxy.test', SERVICE_PORT: String(portOf(dockerProxy)), SERVICE_CHECK_HTTP: '/info' };
   expect((await run({ network: 'none', labels }, ':note')).Output).toContain('may be the Docker API');
 });
 

@@ -1,6 +1,6 @@
 /**
- * Resolves the host name of a container's check. The registrator has already examined a literal address, but a label
- * can also name a host whose DNS records the container's author controls.
+ * Resolves the host name of a container's check. The registrator has already examined a literal address, but with
+ * `use_ip_from_label`, a label can also name a host whose DNS records the container's author controls.
  */
 import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';

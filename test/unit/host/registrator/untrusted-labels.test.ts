@@ -143,16 +143,16 @@ describe('check targets', () => {
   });
 
   test('a check may not connect to loopback if the port is bound to another address or is not published', () => {
-    expect(targetOf({ publish: { '80': ['192.0.2.1:8500'] }, labels: loopback })).toBeUndefined();
+    expect(targetOf({ publish: { '80': ['192.0.2.1:8500'] }, labels: loopback })).toBe('192.0.2.1:8500');
     const internal = { SERVICE_INTERNAL: 'true', SERVICE_PORT: '8500' };
     expect(targetOf({ labels: internal }, { checkTarget: 'loopback' })).toBeUndefined();
   });
 
-  test("a check may connect to another host, but to loopback only for the container's own ports or with -loopback", () => {
+  test("a check may not connect to another host, and to loopback only for the container's own ports or with -loopback", () => {
     expect(targetOf({ publish }, { checkTarget: 'loopback' })).toBe('127.0.0.1:8080');
     expect(targetOf({ publish: { '80': ['127.0.0.1:8080'] } }, { loopback: true })).toBe('127.0.0.1:8080');
     expect(targetOf({ mode: 'host', expose: ['80'], labels: loopback })).toBe('127.0.0.1:80');
     expect(targetOf(isolated('127.0.0.1'), { loopback: true })).toBe('127.0.0.1:8500');
-    expect(targetOf(isolated('db.example.com'))).toBe('db.example.com:8500');
+    expect(targetOf(isolated('db.example.com'))).toBeUndefined();
   });
 });

@@ -28,9 +28,18 @@ import { taggedWanAddresses } from './wan-addresses.ts';
 
 /** Returns the address and port to register for one port of a container. A label overrides the address, but not the port. */
 export function locate(request: LocationRequest): LocateResult {
-  const { facts, applied, settings, candidate } = request;
+  return locateWithLabel(request, addressFromLabels(request.facts, request.applied, request.settings));
+}
+
+export function locateWithoutServiceIp(request: LocationRequest): LocateResult {
+  return locateWithLabel(request, addressFromOperatorLabel(request.facts, request.settings));
+}
+
+type LabelAddress = ChosenAddress | { readonly address: undefined; readonly note: string } | undefined;
+
+function locateWithLabel(request: LocationRequest, label: LabelAddress): LocateResult {
+  const { candidate } = request;
   const found = candidate === undefined ? locateWithoutPort(request) : locatePort(request, candidate);
-  const label = addressFromLabels(facts, applied, settings);
   if (label === undefined || found.kind === 'unreachable') return found;
   if (label.address === undefined) {
     return found.kind === 'found' ? { ...found, notes: [...found.notes, label.note] } : found;
@@ -47,13 +56,15 @@ export function addressFromLabels(
   facts: ContainerFacts,
   applied: EffectiveVariables,
   settings: Settings,
-): ChosenAddress | { readonly address: undefined; readonly note: string } | undefined {
+): LabelAddress {
   const variable = applied.nonEmpty('ip');
-  if (variable !== undefined) {
-    const { name, value, source, origin } = variable;
-    if (!isUnspecified(value)) return { address: value, because: source, origin, setting: labelSetting(name, value) };
-    return { address: undefined, note: `${source}: ${value} is not an address that clients can connect to; ignored` };
-  }
+  if (variable === undefined) return addressFromOperatorLabel(facts, settings);
+  const { name, value, source, origin } = variable;
+  if (!isUnspecified(value)) return { address: value, because: source, origin, setting: labelSetting(name, value) };
+  return { address: undefined, note: `${source}: ${value} is not an address that clients can connect to; ignored` };
+}
+
+function addressFromOperatorLabel(facts: ContainerFacts, settings: Settings): LabelAddress {
   const name = settings.useIpFromLabel;
   if (name === '') return undefined;
   const value = labelsOf(facts.inspect)[name];

@@ -1,23 +1,15 @@
 /**
- * Chooses the target of a service's network checks. The agent runs these checks and publishes the response, so labels
- * must not direct them to endpoints that only the agent can reach, such as its API on loopback or a Docker proxy.
- * The check runner applies the same rule to the addresses of a host name, and follows no redirect to another target.
+ * Chooses the target of a service's network checks. An image sets its own labels, and the agent reaches endpoints that
+ * the container does not, so a check connects only to its own container. Only the operator's settings allow other targets.
  */
 import { isIP } from 'node:net';
 import { isLoopbackName, restrictedRangeOf } from '../../../address/index.ts';
-import { hostPort, isUnspecified } from '../../../../base/lib/index.ts';
-import { type ContainerFacts, networkModeOf } from '../../container/container-facts.ts';
-import type { Settings } from '../option-validation.ts';
-import type { ServiceLocation } from '../addresses/service-location.ts';
-import type { HostBinding } from '../host-bindings.ts';
-import { ownsAgentNetwork } from '../container-filter.ts';
-import type { Candidate } from '../service-candidate.ts';
+import { hostPort } from '../../../../base/lib/index.ts';
+import { locateWithoutServiceIp } from '../addresses/address-selection.ts';
+import type { LocationRequest, ServiceLocation } from '../addresses/service-location.ts';
+import { addressesPublishing, canonicalHost, type Destination, isOwnEndpoint } from './own-endpoints.ts';
 
-export interface ServiceEndpoint {
-  readonly facts: ContainerFacts;
-  /** Undefined for a service without a port. */
-  readonly candidate: Candidate | undefined;
-  readonly binding: HostBinding | undefined;
+export interface ServiceEndpoint extends LocationRequest {
   readonly location: ServiceLocation;
   /** The container's address on its chosen network, or the one that its cluster port leads to. */
   readonly containerAddress: string | undefined;
@@ -28,97 +20,105 @@ export interface CheckTarget {
   readonly address: string;
   /** Whether the host is a name, and the check may connect if it resolves to a loopback address. */
   readonly mayResolveToLoopback: boolean;
+  /** The value of `SERVICE_IP`, if the check connects elsewhere because that address is not the container's. */
+  readonly replacedHost?: string;
 }
 
+type TargetResult = CheckTarget | { readonly refused: string };
+
+const loopbackAddress = '127.0.0.1';
 /** The registered ports of the Docker API. A socket proxy in a container normally listens on one of them. */
 const dockerPorts: readonly number[] = [2375, 2376];
 
-/** Returns the target, or the reason why a check over this protocol is not allowed. */
-export function checkTargetOf(
-  endpoint: ServiceEndpoint,
-  protocol: 'tcp' | 'udp',
-  settings: Settings,
-): CheckTarget | { readonly refused: string } {
-  if (endpoint.candidate === undefined) return { refused: 'the service has no port to connect to' };
-  const { address, port } = chooseTarget(endpoint, settings);
-  const target = hostPort(address, port);
-  if (address === endpoint.containerAddress) return { address: target, mayResolveToLoopback: false };
+/** Returns the target, or the reason why a check over this protocol has none. */
+export function checkTargetOf(endpoint: ServiceEndpoint, protocol: 'tcp' | 'udp'): TargetResult {
+  const { facts, settings, applied, candidate, location, containerAddress } = endpoint;
+  if (candidate === undefined) return { refused: 'the service has no port to connect to' };
+  // The container's own address works whatever the state of the table and the host's firewall.
+  if (containerAddress !== undefined && (candidate.reach.kind === 'cluster' || settings.checkTarget === 'container')) {
+    return targetAt({ address: containerAddress, port: candidate.port });
+  }
+  if (settings.checkTarget === 'loopback') {
+    return delegatedTarget(endpoint, { address: loopbackAddress, port: location.port, protocol });
+  }
+  if (!location.isAddressFromLabel || applied.nonEmpty('ip') === undefined) {
+    return targetOfLocation(endpoint, location, protocol);
+  }
+  const registered = { address: location.address, port: location.port, protocol };
+  if (isOwnEndpoint(facts, registered, settings)) return targetAt(registered);
+  if (settings.loopback && isLoopbackTarget(canonicalHost(location.address) ?? '')) {
+    return delegatedTarget(endpoint, registered);
+  }
+  const own = locateWithoutServiceIp(endpoint);
+  const target =
+    own.kind === 'found' ? targetOfLocation(endpoint, own, protocol) : targetInContainer(endpoint, protocol);
+  return 'refused' in target ? target : { ...target, replacedHost: location.address };
+}
+
+/** @param location It comes from the engine, the host or a setting, but not from `SERVICE_IP`. */
+function targetOfLocation(endpoint: ServiceEndpoint, location: ServiceLocation, protocol: string): TargetResult {
+  const { facts, candidate } = endpoint;
+  const destination = { address: location.address, port: location.port, protocol };
+  if (location.isAddressFromLabel) return delegatedTarget(endpoint, destination);
+  // With the other protocol, the same host port may belong to another container.
+  const isForeignPort =
+    candidate!.protocol !== protocol &&
+    candidate!.reach.kind === 'published' &&
+    location.address !== endpoint.containerAddress &&
+    addressesPublishing(facts, destination).length === 0;
+  if (isForeignPort) return targetInContainer(endpoint, protocol);
+  return targetAt(destination, allowsLoopback(endpoint, destination));
+}
+
+/** Connects to the container's port without the host's address. */
+function targetInContainer(endpoint: ServiceEndpoint, protocol: string): TargetResult {
+  const { facts, settings, containerAddress, candidate, location } = endpoint;
+  const onLoopback = { address: loopbackAddress, port: location.port, protocol };
+  if (isOwnEndpoint(facts, onLoopback, settings)) return targetAt(onLoopback);
+  if (containerAddress !== undefined) return targetAt({ address: containerAddress, port: candidate!.port });
+  return {
+    refused:
+      'a check connects only to its own container, which has no address; ' +
+      'use a command in SERVICE_CHECK_DOCKER, or register the service in a file',
+  };
+}
+
+/**
+ * Examines a target that `use_ip_from_label`, `check_target` or `loopback` allows. Labels still choose a part of it, so
+ * it must not be an endpoint that only the agent can reach. The check runner tests the addresses of a host name too.
+ */
+function delegatedTarget(endpoint: ServiceEndpoint, destination: Destination): TargetResult {
+  const { facts, settings } = endpoint;
+  if (isOwnEndpoint(facts, destination, settings)) return targetAt(destination);
+  const { address, port, protocol } = destination;
   const host = canonicalHost(address);
   if (host === undefined) return { refused: 'the address of the service is neither an IP address nor a host name' };
-  const range = restrictedRangeOf(host);
-  if (range === 'link-local' && bindingFor(endpoint, host, protocol)?.address !== host) {
+  if (restrictedRangeOf(host) === 'link-local') {
     return { refused: `a check may not connect to the link-local address ${address}` };
   }
-  const sharesNetwork = sharesAgentNetwork(endpoint.facts, settings);
-  // A proxy has many names and addresses, so the port identifies it.
-  const isDockerPort = protocol === 'tcp' && (dockerPorts.includes(port) || port === settings.engine.apiPort);
-  if (isDockerPort && !sharesNetwork && !usesHostNetwork(endpoint) && !publishesPort(endpoint, port)) {
+  const mayUseLoopback = allowsLoopback(endpoint, destination);
+  const target = hostPort(address, port);
+  if (protocol === 'tcp' && (dockerPorts.includes(port) || port === settings.engine.apiPort)) {
     return { refused: `a check may not connect to ${target}, because that may be the Docker API` };
   }
-  const allowsLoopback = settings.loopback || sharesNetwork || listensOnLoopback(endpoint, host, protocol);
-  const isLoopback = range === 'loopback' || isLoopbackName(host) || host === settings.hostname.toLowerCase();
-  if (isLoopback && !allowsLoopback) {
+  if ((isLoopbackTarget(host) || host === settings.hostname.toLowerCase()) && !mayUseLoopback) {
     return {
       refused:
         `${target} is on the agent's loopback interface and is not a port of this container; ` +
         'publish the port, or set registrator.loopback = true',
     };
   }
-  return { address: target, mayResolveToLoopback: allowsLoopback && isIP(host) === 0 };
+  return targetAt(destination, mayUseLoopback);
 }
 
-function chooseTarget(
-  { location, candidate, containerAddress }: ServiceEndpoint,
-  settings: Settings,
-): Pick<ServiceLocation, 'address' | 'port'> {
-  // The container's own address works whatever the state of the table and the host's firewall.
-  if (candidate?.reach.kind === 'cluster' && containerAddress !== undefined) {
-    return { address: containerAddress, port: candidate.port };
-  }
-  if (settings.checkTarget === 'loopback') return { address: '127.0.0.1', port: location.port };
-  if (settings.checkTarget === 'service' || containerAddress === undefined) return location;
-  return { address: containerAddress, port: candidate?.port ?? location.port };
+function allowsLoopback({ facts, settings }: ServiceEndpoint, destination: Destination): boolean {
+  if (settings.loopback) return true;
+  const isName = isIP(destination.address) === 0;
+  return isName && isOwnEndpoint(facts, { ...destination, address: loopbackAddress }, settings);
 }
 
-/** Returns whether the engine confirms that the container listens on the loopback address. A label is not sufficient evidence. */
-function listensOnLoopback(endpoint: ServiceEndpoint, host: string, protocol: string): boolean {
-  // A container on the host's network can reach the loopback interface by itself, so a check of that interface exposes
-  // nothing new to it.
-  if (usesHostNetwork(endpoint)) return true;
-  const bound = bindingFor(endpoint, host, protocol);
-  return bound !== undefined && (bound.address === host || isUnspecified(bound.address));
-}
+const isLoopbackTarget = (host: string): boolean => restrictedRangeOf(host) === 'loopback' || isLoopbackName(host);
 
-/** Returns the binding of the registered port for this protocol and for the IP family of `host`, if there is one. */
-function bindingFor(
-  { candidate, binding, location }: ServiceEndpoint,
-  host: string,
-  protocol: string,
-): HostBinding['ipv4'] {
-  const bound = isIP(host) === 6 ? binding?.ipv6 : binding?.ipv4;
-  return candidate?.protocol === protocol && bound?.port === location.port ? bound : undefined;
-}
-
-function publishesPort({ candidate, binding }: ServiceEndpoint, port: number): boolean {
-  return candidate?.protocol === 'tcp' && (binding?.ipv4?.port === port || binding?.ipv6?.port === port);
-}
-
-function usesHostNetwork({ facts }: ServiceEndpoint): boolean {
-  return networkModeOf(facts.owner ?? facts.inspect) === 'host';
-}
-
-function sharesAgentNetwork({ inspect, owner }: ContainerFacts, settings: Settings): boolean {
-  return ownsAgentNetwork(owner ?? inspect, settings);
-}
-
-/**
- * Normalizes a host as a connection would: `127.1` and `0x7f000001` become `127.0.0.1`. Returns undefined for an
- * invalid host.
- */
-function canonicalHost(address: string): string | undefined {
-  const bare = address.split('%', 1)[0]!;
-  const isIpv6 = isIP(address) === 6;
-  if (!isIpv6 && !/^[\w.-]+$/.test(address)) return undefined;
-  const url = `http://${isIpv6 ? `[${bare}]` : address}/`;
-  return URL.canParse(url) ? new URL(url).hostname.replaceAll(/^\[|[\].]$/g, '') : undefined;
+function targetAt({ address, port }: Omit<Destination, 'protocol'>, mayUseLoopback = false): CheckTarget {
+  return { address: hostPort(address, port), mayResolveToLoopback: mayUseLoopback && isIP(address) === 0 };
 }

@@ -113,7 +113,7 @@ const defaultCheckVariable: Variable = {
 
 /**
  * Returns the default TCP check, for a service that has no other. It is omitted if `SERVICE_CHECK_TCP` has any value,
- * including `false`. It is also omitted if the agent is not allowed to connect to the target.
+ * including `false`. It is also omitted if it has no target, or if the container may not be the server.
  */
 export function defaultChecks(
   subject: CheckSubject,
@@ -121,7 +121,9 @@ export function defaultChecks(
   settings: Settings,
 ): readonly RequestedCheck[] {
   if (settings.defaultCheck !== 'tcp' || subject.protocol !== 'tcp') return [];
-  if (applied.nonEmpty('check_tcp') !== undefined || 'refused' in subject.target('tcp')) return [];
+  if (applied.nonEmpty('check_tcp') !== undefined) return [];
+  const target = subject.target('tcp');
+  if ('refused' in target || (subject.isEndpointFromLabels && target.replacedHost !== undefined)) return [];
   return [{ kind: 'tcp', variable: defaultCheckVariable, number: '', idNumber: '' }];
 }
 

@@ -1,4 +1,4 @@
-// Tests which targets the mapping accepts for a container's checks. No check is run.
+// Tests which targets the mapping accepts from the label of `use_ip_from_label`. No check is run.
 import { expect, test } from 'vitest';
 import { mapContainer, type RegistratorOptions, settingsOf } from '../../../../../../src/host/registrator/index.ts';
 import { type ContainerSpec, idOf, inspectOf, optionsOf } from '../../../../../helpers/components/registrator.ts';
@@ -7,9 +7,10 @@ const apiPort = 12_375;
 type Case = [title: string, address: string, spec: ContainerSpec, options?: Partial<RegistratorOptions>];
 
 function checkOf(address: string, spec: ContainerSpec, options: Partial<RegistratorOptions> = {}) {
-  const inspect = inspectOf({ ...spec, labels: { SERVICE_IP: address, SERVICE_CHECK_TCP: 'true', ...spec.labels } });
+  const inspect = inspectOf({ ...spec, labels: { where: address, SERVICE_CHECK_TCP: 'true', ...spec.labels } });
   const engine = { id: 'E', name: 'host', podman: false, apiPort, ownContainerId: idOf('agent') };
-  return mapContainer({ inspect }, settingsOf(optionsOf(options), engine)).services[0]!.definition.checks![0]!;
+  return mapContainer({ inspect }, settingsOf(optionsOf({ useIpFromLabel: 'where', ...options }), engine)).services[0]!
+    .definition.checks![0]!;
 }
 
 const declared = (port: number): ContainerSpec => ({ labels: { SERVICE_PORT: String(port) } });
@@ -34,6 +35,7 @@ test.each<Case>([
     'a link-local address for UDP if the port is published there for TCP',
     '169.254.1.1',
     { ...publishedOn('169.254.1.1:8080'), labels: { SERVICE_CHECK_TCP: 'false', SERVICE_80_CHECK_UDP: 'true' } },
+    { ip: '10.0.0.5' },
   ],
   ['a link-local address from the host network', '169.254.1.1', { mode: 'host', expose: ['80'] }],
   ["Docker's TLS port", '10.0.0.5', declared(2376)],
@@ -49,7 +51,8 @@ test.each<Case>([
   ['loopback if the operator allows it', '127.0.0.1', declared(80), { loopback: true }],
   ["loopback from the agent's network", '127.0.0.1', declared(2375), { ownContainerIds: [idOf('w1')] }],
   ['the link-local address on which the port is published', '169.254.1.1', publishedOn('169.254.1.1:8080')],
-  ["Docker's port if the container publishes it", '10.0.0.5', publishedOn('0.0.0.0:2375')],
+  ['another machine', '10.0.0.5', declared(80)],
+  ["Docker's port if the container publishes it", '10.99.0.10', publishedOn('0.0.0.0:2375')],
   ["Docker's port at the container's own address", '172.17.0.2', declared(2375)],
   [
     "the service's address if the container has none",

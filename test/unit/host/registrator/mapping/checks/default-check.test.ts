@@ -19,7 +19,7 @@ describe('default_check', () => {
     ['SERVICE_CHECK_TCP=false', { publish, labels: { SERVICE_CHECK_TCP: 'false' } }, 0],
     ['a UDP port', { publish: { '53/udp': ['53'] } }, 0],
     ['no port', { labels: { SERVICE_REGISTER: 'true' } }, 0],
-    ['an address that checks may not connect to', { publish, labels: { SERVICE_IP: '127.0.0.9:1' } }, 0],
+    ['a server elsewhere', { labels: { SERVICE_IP: '192.0.2.7', SERVICE_PORT: '5432' } }, 0],
   ])('default_check adds nothing to a service with %s', (_title, spec, checks) => {
     expect(checksOf(spec).map(({ tcpFailOnClose }) => tcpFailOnClose)).toEqual(Array.from({ length: checks }));
   });

@@ -10,7 +10,12 @@ test.each<[string, ContainerSpec, string[], string[]]>([
   ["on the agent's bridge", {}, ['dev', 'bridge'], []],
   ["beside an agent on the host's network", {}, [], []],
   ['with a check of its published port', { labels: { SERVICE_CHECK_HTTP: '/' } }, ['dev'], []],
-  ['with a check of the address in a label', { labels: { ...labels, SERVICE_IP: '10.3.3.3' } }, ['dev'], []],
+  [
+    'with another address in a label',
+    { labels: { ...labels, SERVICE_IP: '10.3.3.3' } },
+    ['dev'],
+    ['--network dev', 'checks connect to 172.17.0.2:80'],
+  ],
   ['without a network check', { labels: { SERVICE_CHECK_DOCKER: 'true', SERVICE_INTERNAL: 'true' } }, ['dev'], []],
 ])('the advice about networks for a container %s', (_title, spec, ownNetworks, advice) => {
   const settings = settingsOf(optionsOf(), { id: 'E', name: 'reghost', podman: false, ownNetworks });

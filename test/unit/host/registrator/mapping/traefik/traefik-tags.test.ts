@@ -39,7 +39,9 @@ function expectOutcome(...[, setup, labels, outcome]: Row): void {
   expect({
     tags: Object.fromEntries(tags),
     warnings: mapping.warnings,
-    information: informationOf(mapping).filter((note) => !note.includes('cannot be queried through DNS')),
+    information: informationOf(mapping).filter(
+      (note) => !note.startsWith('checks connect to') && !note.includes('cannot be queried through DNS'),
+    ),
   }).toEqual({ warnings: [], information: [], ...outcome });
 }
 
