@@ -50,7 +50,14 @@ describe.skipIf(consul === undefined)('with Consul 1.8.7', () => {
     await agent.start();
     await engine.run('--name=plain', '--publish=8501:80', 'acme/one');
     await engine.run('--name=tagged', '--publish=8502:80', '--label=SERVICE_TAGS=a,b', 'acme/one');
-    await engine.run('--name=two', '--publish=8503:80', '--publish=8504:443', '--env=SERVICE_REGION=eu', 'acme/two');
+    await engine.run(
+      '--name=two',
+      '--publish=8503:80',
+      '--publish=8504:443',
+      '--env=SERVICE_REGION=eu',
+      '--label=SERVICE_PUBLISH_ENV=SERVICE_REGION',
+      'acme/two',
+    );
     await engine.run('--name=checked', '--publish=8505:80', '--env=SERVICE_CHECK_HTTP=/health', 'acme/health');
     await engine.run('--name=closed', 'acme/one');
     await agent.request('PUT', '/v1/agent/service/register', { ID: 'by-hand', Name: 'postgres', Port: 5432 });

@@ -31,7 +31,12 @@ describe('secrets', () => {
     const service = await host.register('app', {
       name: 'app',
       ports: { 80: 8001 },
-      labels: { SERVICE_ID: 'app', SERVICE_80_TOKEN: secret, SERVICE_TEMPLATE_META_ALL: '{{.Config.Env}}' },
+      labels: {
+        SERVICE_ID: 'app',
+        SERVICE_80_TOKEN: secret,
+        SERVICE_TEMPLATE_META_ALL: '{{.Config.Env}}',
+        SERVICE_PUBLISH_ENV: 'SERVICE_REGION',
+      },
       env: [
         'SERVICE_REGION=eu',
         `SERVICE_KEY=${secret}`,
@@ -100,7 +105,7 @@ describe('checks against loopback', () => {
   test('a container without a network cannot make the agent send a request to loopback', async () => {
     await host.register('isolated', { name: 'isolated', network: 'none', labels: labelsOf('isolated', '/private') });
     const { notes } = await host.explain('isolated');
-    expect(notes).toContainEqual(expect.stringContaining("is on the agent's loopback interface"));
+    expect(notes).toContainEqual(expect.stringContaining('a check connects only to its own container'));
     expect(await host.checks()).not.toHaveProperty(['service:isolated']);
     expect(requested).not.toContain('/private');
   });

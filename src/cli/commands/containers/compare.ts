@@ -63,7 +63,11 @@ export const compare = command({
     try {
       expectNoArgs(args);
       const json = wantsJson(values.format);
-      const asAgent = { ...values, 'name-from': values['name-from'] ?? ['application'] };
+      const asAgent = {
+        ...values,
+        'name-from': values['name-from'] ?? ['application'],
+        'publish-env': values['publish-env'] ?? [],
+      };
       const { hostAddress, ...context } = await createRegistratorContext(asAgent, io.env, logger, client());
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });

@@ -2,10 +2,10 @@
  * Lists the client-visible differences between a registered service and the service that this registrator would
  * register. Each difference includes its cause and the settings that preserve the current value.
  */
-import { ownershipMetaKeys } from '../../../base/lib/index.ts';
+import { ownershipMetaKeys, parseContainerPort } from '../../../base/lib/index.ts';
 import { type CheckDefinition, checkTypeOf } from '../../../base/model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
-import { controlKeys } from '../labels/parse.ts';
+import { controlKeys, Variables, variablesOf } from '../labels/parse.ts';
 import { isContainerCheckId, managedCheckId } from '../mapping/checks/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
 import { isLoopbackHost, isUnusableAddress } from '../mapping/unusable-ips.ts';
@@ -223,6 +223,9 @@ function isDescriptiveKey(key: string): boolean {
 function diffMeta({ mapped, service, existing }: ServicePair, settings: Settings): Mismatch[] {
   const meta = service.definition.meta ?? {};
   const keys = [...new Set([...Object.keys(existing.meta), ...Object.keys(meta)])].filter(isDescriptiveKey);
+  const variables = new Variables(variablesOf({}, mapped.inspect.Config?.Env ?? []));
+  const { port, protocol } = parseContainerPort(service.port);
+  const fromEnv = [...variables.for(port === 0 ? undefined : { port, protocol }).all()];
   return keys.flatMap((key) => {
     const [registered = '', portolan = ''] = [existing.meta[key], meta[key]];
     if (registered === portolan) return [];
@@ -231,6 +234,12 @@ function diffMeta({ mapped, service, existing }: ServicePair, settings: Settings
     if (portolan === '' && looksSecret(key, registered)) {
       const because = 'the value looks like a secret, and Portolan does not publish secrets from environment variables';
       return [{ ...mismatch, registered: hidden, because, set: [labelSetting('SERVICE_PUBLISH_ENV', label)] }];
+    }
+    const withheld = portolan === '' ? fromEnv.find((each) => each.key === key && each.value !== '') : undefined;
+    if (withheld !== undefined) {
+      const because = `${withheld.source} sets it, and the agent publishes only the environment variables that are listed`;
+      const set = [flagSetting('publishEnv', withheld.name), labelSetting('SERVICE_PUBLISH_ENV', withheld.name)];
+      return [{ ...mismatch, because, set }];
     }
     if (registered !== '') {
       const because = portolan === '' ? 'no label sets it' : 'the container sets a different value';

@@ -17,7 +17,8 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
   'SERVICE_PORT=9100':
     "Declares the container's port when Docker does not report it: on the host network, on another container's network, or when container addresses are registered. `9100,53/udp` declares two ports.",
-  'SERVICE_IP=192.0.2.7': 'Overrides the registered address.',
+  'SERVICE_IP=192.0.2.7':
+    'Overrides the registered address. Checks still [connect to the container](#the-target-of-a-check).',
   'SERVICE_INTERNAL=true': "Registers the container's own address and port instead of the published ones.",
   'SERVICE_NETWORK=back':
     'Selects the network whose container address is used. Compose network names work without the project prefix.',
@@ -32,13 +33,14 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_TEMPLATE_TAGS, SERVICE_TEMPLATE_META_<KEY>':
     'Set tags and metadata from templates, such as `{{.Portolan.ContainerName}}`.',
   SERVICE_TOKEN: 'Selects the ACL token for the registration by its name in `registrator.tokens`.',
-  'SERVICE_PUBLISH_ENV=SERVICE_KEY,SERVICE_URL':
-    'Publishes these environment variables even though they look like [secrets](#secrets). Works only as a label.',
+  'SERVICE_PUBLISH_ENV=SERVICE_REGION,SERVICE_URL':
+    'Publishes these environment variables as [metadata](#metadata-and-secrets), even if they look like secrets. Works only as a label.',
   'SERVICE_CLUSTER_PORTS=5432,9187':
     "Only for the optional [calls by name](calls-by-name.md), with `-virtual-addresses`. Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a [cluster port](calls-by-name.md#cluster-ports). A port that is also published on another number stays registered with that number, but calls by name use its cluster port. In Compose, the default name becomes `PROJECT-SERVICE`.",
   'SERVICE_CLUSTER_PORTS=5432/private':
     "Opens a [private port](calls-by-name.md#private-ports). It accepts calls by name only from the hosts' own programs, and from containers on a network with the same name as one of this container's.",
-  'any other, SERVICE_REGION=eu': "Adds an entry to the service's metadata.",
+  'any other, SERVICE_REGION=eu':
+    "Adds an entry to the service's metadata. An environment variable must be listed in `SERVICE_PUBLISH_ENV`.",
 };
 
 export const checkLabelHelp: Readonly<Record<string, string>> = {

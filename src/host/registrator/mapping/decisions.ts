@@ -73,6 +73,7 @@ const flags = {
   cleanup: { name: '-cleanup', key: 'registrator.cleanup' },
   naming: { name: '-naming', key: 'registrator.naming' },
   meta: { name: '-meta', key: 'registrator.meta' },
+  publishEnv: { name: '-publish-env', key: 'registrator.publish_env' },
   scriptChecks: { name: '-script-checks', key: 'enable_script_checks' },
   autoMeta: { name: '-auto-meta', key: 'registrator.auto_meta' },
 } as const satisfies Readonly<Record<string, { readonly name: string; readonly key: string }>>;

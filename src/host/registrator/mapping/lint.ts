@@ -98,7 +98,8 @@ function describeTemplateInTags(variable: Variable): string | undefined {
 export function describeMisspelling(variable: Variable): string | undefined {
   const { key, source } = variable;
   const near = isMetadataKey(key) ? nearestKey(key) : undefined;
-  return near && `${source} becomes metadata; ${labelSuggestion(renamed(variable, key, near))}`;
+  const effect = variable.isWithheld ? 'is ignored' : 'becomes metadata';
+  return near && `${source} ${effect}; ${labelSuggestion(renamed(variable, key, near))}`;
 }
 
 /** Returns the variable's name with its trailing `part` replaced by `word`. */

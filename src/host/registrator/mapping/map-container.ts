@@ -78,7 +78,7 @@ export function* mapContainerSliced(facts: ContainerFacts, settings: Settings): 
 
 function* runSteps(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const notes = new ContainerNotes();
-  const variables = yield* readVariablesSliced(facts.inspect, settings.labelNamespace, notes);
+  const variables = yield* readVariablesSliced(facts.inspect, settings.labelNamespace, notes, settings.publishEnv);
   const ignoredField = isContainerIgnored(variables, settings) && { isIgnored: true as const };
 
   const filtered = whyContainerIsSkipped(facts, variables, settings);

@@ -27,7 +27,8 @@ export function serviceMeta(
         value: render(`meta template "${key}"`, template),
         source: `meta template "${key}"`,
       })),
-      ...[...applied.all()].flatMap(({ key, value, source }) => {
+      ...[...applied.all()].flatMap(({ key, value, source, isWithheld }) => {
+        if (isWithheld) return [];
         if (key.startsWith('template_meta_')) {
           return [{ key: key.slice('template_meta_'.length), value: render(source, value), source }];
         }

@@ -68,6 +68,7 @@ describe('no difference', () => {
   test('the comparison ignores tag order, check settings that were copied into metadata, and check types that the agent omits', () => {
     const spec = {
       ...web,
+      labels: { SERVICE_PUBLISH_ENV: 'SERVICE_REGION' },
       env: ['SERVICE_TAGS=a,b', 'SERVICE_REGION=eu', 'SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=5s'],
     };
     const registered = registeredService('reghost:web1:80', 'web', 8080, {
@@ -209,7 +210,13 @@ describe('single differences', () => {
     ['an extra tag', web, { tags: ['x,y'] }, [['tag: x,y -> none', String.raw`SERVICE_TAGS=x\,y`]]],
     ['a tag from -tags', web, {}, [['tag: none -> all', '-tags=']], { tags: 'all' }],
     ['other metadata', web, { meta: { region: 'eu' } }, [['metadata region: eu -> none', 'SERVICE_REGION=eu']]],
-    ['no metadata', { ...web, env: ['SERVICE_REGION=eu'] }, {}, [['metadata region: none -> eu']]],
+    [
+      'a withheld variable',
+      { ...web, env: ['SERVICE_80_REGION=eu'] },
+      { meta: { region: 'eu' } },
+      [['metadata region: eu -> none', '-publish-env=SERVICE_80_REGION', 'SERVICE_PUBLISH_ENV=SERVICE_80_REGION']],
+    ],
+    ['no metadata', { ...web, labels: { SERVICE_REGION: 'eu' } }, {}, [['metadata region: none -> eu']]],
     [
       'a HEALTHCHECK that is not registered',
       { ...web, health: 'healthy' },

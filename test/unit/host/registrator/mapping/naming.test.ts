@@ -19,9 +19,10 @@ const names = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): 
 const ids = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string[] =>
   map(spec, options).services.map(({ id }) => id);
 /** Returns the metadata of the first service without the ownership keys. */
+/** Returns the user's metadata as `portolan registrator` builds it, which publishes variables too. */
 function meta(spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): Record<string, string> {
   const ownershipKeys = new Set<string>(Object.values(ownershipMetaKeys));
-  const all = map(spec, options).services[0]?.definition.meta ?? {};
+  const all = map(spec, { publishEnv: ['*'], ...options }).services[0]?.definition.meta ?? {};
   return Object.fromEntries(Object.entries(all).filter(([key]) => !ownershipKeys.has(key)));
 }
 
@@ -93,7 +94,7 @@ describe("metadata that exceeds Consul's limits", () => {
     ['key characters outside A-Za-z0-9_-', { labels: { 'SERVICE_FOO.BAR': '1' } }, { foo_bar: '1' }],
     ['empty key', { env: ['SERVICE_=odd'] }, {}],
     ['key longer than 128', { env: [`SERVICE_${'K'.repeat(129)}=1`] }, {}],
-    ['value longer than 512', { env: [`SERVICE_LONG=${'é'.repeat(300)}`] }, { long: 'é'.repeat(256) }],
+    ['value longer than 512', { labels: { SERVICE_LONG: 'é'.repeat(300) } }, { long: 'é'.repeat(256) }],
     ['key starting consul-', { env: ['SERVICE_CONSUL-X=1'] }, {}],
     ['a reserved ownership key', { env: ['SERVICE_PORTOLAN-CONTAINER=1'] }, {}],
   ];

@@ -201,7 +201,7 @@ describe('unrecognized labels', () => {
 });
 
 describe('labels that resemble registrator keys', () => {
-  const notes = (...env: string[]): readonly string[] => map({ publish, env }).notes;
+  const notes = (...env: string[]): readonly string[] => map({ publish, env }, { publishEnv: ['*'] }).notes;
   test.each([
     ['SERVIEC_NAME=x', 'env SERVIEC_NAME is ignored; did you mean SERVICE_NAME?'],
     ['SERVICES_80_TAGS=x', 'env SERVICES_80_TAGS is ignored; did you mean SERVICE_80_TAGS?'],
@@ -309,5 +309,5 @@ test.each([
   ['SERVICE_IGNORE="false"', {}],
   ['SERVICE_REGION=the "new" one', { meta: { region: 'the "new" one' } }],
 ])('quotes around a whole value are removed: %s', (env, expected) => {
-  expect(map({ publish, env: [env] }).services[0]?.definition).toMatchObject(expected);
+  expect(map({ publish, env: [env] }, { publishEnv: ['*'] }).services[0]?.definition).toMatchObject(expected);
 });
