@@ -1,6 +1,6 @@
 /** Sets the gauges that describe the agent's health. They are the basis of the alert rules in deploy/alerts.yaml. */
+import { withoutUnusedPorts } from '../base/model/index.ts';
 import { type Clock, type Metrics, problemKinds } from '../base/interfaces/index.ts';
-import { withoutUnusedPorts } from '../views/index.ts';
 import type { KnownServers } from './cluster/known-servers.ts';
 import type { ClusterRole } from './cluster/role.ts';
 import type { LocalState } from './local/local-state.ts';

@@ -147,6 +147,7 @@ export interface TimelineApi extends Indexed {
     readonly since: number;
     readonly container: string;
     readonly withChecks: boolean;
+    readonly withPauses: boolean;
   }): readonly TimelineEvent[];
 }
 

@@ -11,7 +11,7 @@ import {
   shortenMiddle,
   splitHttpOutput,
 } from '../base/lib/index.ts';
-import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
+import { checkTypeName, type DetailedCheck, type HealthCheck, reportsStart, runsCommand } from '../base/model/index.ts';
 import { findCauseLine, listMessages } from './cause-line.ts';
 
 /** The maximum length of a command's line in a list, and of the output in a finding, in characters. */
@@ -20,27 +20,11 @@ const quotedLengthMax = 400;
 /** A finding quotes all messages of a command if there are at most this many. */
 const quotedLinesMax = 3;
 
-/** Matches the IDs of the checks whose status the registrator sets, such as the mirror of Docker's HEALTHCHECK. */
-const managedId = /^service:.*:(?:health|container|labels|note(?:-\w+)?)$|^portolan-container-state:/s;
-
-/**
- * Returns the type of a check, such as `http`. It is "" for a check that the registrator manages. Such a check is
- * stored as a TTL check, but the user never configured a TTL.
- */
-export function checkTypeName({ CheckID, Type }: Pick<HealthCheck, 'CheckID' | 'Type'>): string {
-  return Type === 'ttl' && managedId.test(CheckID) ? '' : Type;
-}
-
 type DescribedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'> &
   Partial<Pick<DetailedCheck, 'Status' | 'hasResult' | 'isStarting'>>;
 
 const isMirroredHealth = (check: DescribedCheck): boolean =>
   checkTypeName(check) === '' && check.CheckID.endsWith(':health');
-
-/** Returns whether the check mirrors a HEALTHCHECK whose status in Docker is `starting`. */
-export const reportsStart = (check: DescribedCheck): boolean => check.isStarting === true;
-
-export const runsCommand = ({ Type }: Pick<HealthCheck, 'Type'>): boolean => Type === 'docker' || Type === 'script';
 
 /** Returns what the check's command has printed, or undefined if the check runs no command. */
 function commandOutputOf(check: DescribedCheck): string | undefined {

@@ -1,7 +1,6 @@
 /** Formats a host's timeline events as text. */
-import type { TimelineEvent } from '../base/model/index.ts';
+import { isFailedExit, type TimelineEvent } from '../base/model/index.ts';
 import { faultLabelOf } from './findings/deployed-findings.ts';
-import { isFailedExit } from './timeline-exits.ts';
 
 /** The time window before a check's status change in which other events are listed as possible causes, in ms. */
 const beforeMs = 60_000;

@@ -7,10 +7,12 @@ import { type DeployedContainer, withOwnResult } from '../base/lib/index.ts';
 import type {
   ContainerExit,
   DetailedCheck,
+  HasSuccessor,
   HealthCheck,
   HostReport,
   NodeInfo,
   NodeService,
+  StatusEvent,
 } from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
@@ -18,11 +20,9 @@ import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
 import { exitFindings } from './findings/container-findings.ts';
 import { memoryFindings } from './findings/memory-findings.ts';
-import type { HasSuccessor } from './findings/replacements.ts';
 import { capitalize, portText, formatFullList, formatList } from './format.ts';
 import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf, passesChecks, shownStateOf } from './instance-health.ts';
-import type { StatusEvent } from './service-changes.ts';
 import { stateChangeTimes } from './state-change-times.ts';
 
 export interface HostRow {
@@ -134,7 +134,7 @@ export function hostView(input: {
   const { containers, services, events, nodeAddress = '' } = input;
   const checksOf = checksByService(input.checks);
   const nodeChecks = checksOf('').filter(({ Status }) => Status !== 'passing');
-  const changedAt = stateChangeTimes(events, input.checks);
+  const changedAt = stateChangeTimes(events);
   const healthFields = (
     serviceId: string,
     startedMs?: number,
@@ -223,7 +223,7 @@ export function hostView(input: {
   for (const { own } of sorted) rows.push(...own);
   const { exits, nowMs, hasSuccessor } = input.history;
   const report = { node: '', containers, exits, deployed: input.deployed ?? [] };
-  const failing = failingContainers(report, { nowMs, hasSuccessor, checksOf });
+  const failing = failingContainers(report, { nowMs, hasSuccessor });
   const findings = [...exitFindings(report, nowMs, hasSuccessor), ...memoryFindings('', containers, nowMs)];
   const formerServices = new Map(exits.map(({ id, services: names }) => [id, names]));
   const hasFindings = findings.length > 0;

@@ -1,10 +1,17 @@
 /** Derives the displayed health of an instance from its checks. */
-import { awaitsResult, portWaitOf } from '../base/lib/index.ts';
-import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
-import { checkTypeName, reportsStart, runsCommand, summarizeOutput } from './check-text.ts';
+import { portWaitOf } from '../base/lib/index.ts';
+import {
+  type DetailedCheck,
+  followsPortWait,
+  type HealthCheck,
+  isStarting,
+  nodeMaintenanceIn,
+  portWaitIn,
+  serviceMaintenanceIn,
+  withoutUnusedPorts,
+} from '../base/model/index.ts';
+import { summarizeOutput } from './check-text.ts';
 import { bySeverity, type State, stateName, stateOf } from './health-states.ts';
-import { nodeMaintenanceIn, serviceMaintenanceIn } from './maintenance-notes.ts';
-import { followsPortWait, portWaitIn, withoutUnusedPorts } from './port-waits.ts';
 
 export interface DisplayedHealth {
   /** `stopping` stands for a drain, maintenance mode or an unused port. The instance gets no calls, but has not failed. */
@@ -36,10 +43,6 @@ export const serverServiceId = 'consul';
 
 /** Returns whether this is the check that the servers maintain for each agent. */
 export const isAgentCheck = ({ CheckID }: HealthCheck): boolean => CheckID === 'serfHealth';
-
-/** Returns whether a check is critical, and not known to lack a result. The wait for a port has its result in its name. */
-export const hasFailed = (check: DetailedCheck): boolean =>
-  check.Status === 'critical' && (!awaitsResult(check) || portWaitOf(check) !== undefined);
 
 export const isNodeDown = (checks: readonly HealthCheck[]): boolean =>
   checks.some((check) => isAgentCheck(check) && check.Status === 'critical');
@@ -85,21 +88,6 @@ export function healthOf(checks: readonly HealthCheck[], serviceId = ''): Displa
   const line = `${isOfNode ? `node check "${worst.Name}": ` : ''}${summarizeOutput(worst)}`;
   if (state === 'critical' && isStarting(checks)) return { state, label: 'starting', line, isStarting: true };
   return { state, label: stateName(state), line };
-}
-
-/**
- * Returns whether a HEALTHCHECK or the wait for a port is in its start period. A closed port is expected during both.
- * They also begin again in a restart loop, so a failed check of the container's state or its node prevails.
- */
-export function isStarting(checks: readonly HealthCheck[]): boolean {
-  const others = checks.filter((check) => portWaitOf(check) === undefined);
-  const hasOtherCause = others.some(
-    (check) => check.Status === 'critical' && !reportsStart(check) && (!check.ServiceID || checkTypeName(check) === ''),
-  );
-  const wait = portWaitIn(checks);
-  // The command of an unused port waits until the start period ends.
-  const hasWaitingCommand = wait === 'unused' && checks.some((check) => runsCommand(check) && followsPortWait(check));
-  return !hasOtherCause && (checks.some(reportsStart) || wait === 'starting' || hasWaitingCommand);
 }
 
 /** Returns whether all checks pass, apart from those that an unused port makes critical. */

@@ -1,31 +1,5 @@
 /** Interprets the critical check that keeps a service out of DNS until its port listens. */
-import { awaitsResult, isDowngraded, portWaitNamed, portWaitOf, type PortWaitState } from '../base/lib/index.ts';
-import type { DetailedCheck, HealthCheck } from '../base/model/index.ts';
-import { runsCommand } from './check-text.ts';
-
-/** @param checks The checks of one instance. */
-export function portWaitIn(checks: readonly HealthCheck[]): PortWaitState | undefined {
-  return checks.map(portWaitOf).find((state) => state !== undefined);
-}
-
-/** Returns whether a check of a waiting service is critical only because of that wait. A command does not run meanwhile. */
-export const followsPortWait = (check: DetailedCheck): boolean =>
-  check.Status === 'critical' && (check.Type === 'alias' || (runsCommand(check) && awaitsResult(check)));
-
-/**
- * Omits the checks that do not pass only because a port is unused, which is no failure. A command stays, because it
- * runs after the container's start period at the latest.
- * @param checks The checks of any instances of one node.
- */
-export function withoutUnusedPorts(checks: readonly HealthCheck[]): readonly HealthCheck[] {
-  const unusedIds = new Set(checks.flatMap((check) => (portWaitOf(check) === 'unused' ? check.ServiceID : [])));
-  if (unusedIds.size === 0) return checks;
-  return checks.filter(
-    (check) =>
-      !unusedIds.has(check.ServiceID) ||
-      (portWaitOf(check) === undefined && check.Type !== 'alias' && !isDowngraded(check)),
-  );
-}
+import { portWaitNamed, type PortWaitState } from '../base/lib/index.ts';
 
 /** Returns the state of the wait that an alias check quotes. An event of the timeline has only the check's output. */
 export const aliasedPortWaitOf = (output = ''): PortWaitState | undefined =>

@@ -2,7 +2,7 @@
  * Builds `dig` and `curl` commands that query a service. The functions are pure, and the caller passes the agent's
  * address.
  */
-import { commandLine, quoteForPasting, isLoopback, isUnspecified } from '../base/lib/index.ts';
+import { commandLine, quoteForPasting } from '../base/lib/index.ts';
 
 export interface QueryTarget {
   /** The host name by which the agent was reached. */
@@ -15,14 +15,6 @@ export interface QueryTarget {
   readonly http: string;
   /** The datacenter, if it is not the agent's own. */
   readonly datacenter?: string;
-}
-
-/**
- * Chooses the address to suggest if DNS listens on all addresses. An agent with `registrator.internal` serves the clients
- * on its container network, and need not publish DNS. Returns undefined if the address of the HTTP API is the best guess.
- */
-export function internalDnsHost(isInternal: boolean, bindAddress: string): string | undefined {
-  return isInternal && !isUnspecified(bindAddress) && !isLoopback(bindAddress) ? bindAddress : undefined;
 }
 
 /**

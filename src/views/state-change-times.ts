@@ -1,7 +1,6 @@
 /** Finds out since when an instance has had its state, which also depends on the checks of its node. */
-import type { HealthCheck } from '../base/model/index.ts';
+import { type HealthCheck, setsStatus, type StatusEvent } from '../base/model/index.ts';
 import { sortChecks } from './instance-health.ts';
-import { checkChangeTimes, type StatusEvent } from './service-changes.ts';
 
 /**
  * Returns the wall-clock time in ms, or undefined if it is unknown.
@@ -10,16 +9,15 @@ import { checkChangeTimes, type StatusEvent } from './service-changes.ts';
  */
 type ChangeTime = (serviceId: string, checks: readonly HealthCheck[], startedMs?: number) => number | undefined;
 
-export function stateChangeTimes(events: readonly StatusEvent[], hostChecks: readonly HealthCheck[]): ChangeTime {
+export function stateChangeTimes(events: readonly StatusEvent[]): ChangeTime {
   const registeredAt = new Map<string, number>();
   const changedAt = new Map<string, number>();
   const nodeCheckChangedAt = new Map<string | undefined, number>();
-  for (const { kind, serviceId, at, check } of events) {
+  for (const { kind, serviceId, at, check } of events.filter(setsStatus)) {
     if (kind === 'registered') registeredAt.set(serviceId, at);
-    if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
-    if (kind === 'turned' && serviceId === '') nodeCheckChangedAt.set(check, at);
+    if (serviceId === '') nodeCheckChangedAt.set(check, at);
+    changedAt.set(serviceId, at);
   }
-  for (const [serviceId, at] of checkChangeTimes(events, hostChecks)) changedAt.set(serviceId, at);
   return (serviceId, checks, startedMs) => {
     const [worst] = sortChecks(checks);
     const ownMs = changedAt.get(serviceId) ?? startedMs;

@@ -1,22 +1,21 @@
 /** Creates the component that assesses the containers of deployed applications. */
 import type { Registrator } from '../../host/registrator/index.ts';
 import { DeployedContainers } from '../deployed/deployed-containers.ts';
-import { Endings } from '../deployed/endings.ts';
 import { ProcessLimits } from '../deployed/process-limits.ts';
 import { ReleaseLocks } from '../deployed/release-locks.ts';
-import type { ContainerExits } from '../deployed/container-exits.ts';
+import type { ContainerRecorder } from '../deployed/container-recorder.ts';
 import type { ContainerList } from '../host-report/container-list.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
 
 export function assembleDeployedContainers(
-  { config, clock, engines, files, logger, metrics }: AgentContext,
+  { config, clock, engines, logger, metrics }: AgentContext,
   { role, tokens }: ClusterComponents,
   local: {
     readonly registrators: readonly Registrator[];
     readonly lists: readonly ContainerList[];
-    readonly exits: ContainerExits;
+    readonly exits: ContainerRecorder;
     readonly state: LocalState;
   },
 ): DeployedContainers {
@@ -26,7 +25,6 @@ export function assembleDeployedContainers(
     tracked: () => registrators.flatMap((registrator) => registrator.trackedContainers()),
     checksOf: (serviceId) => state.detailedChecksOf(serviceId),
     exits,
-    endings: new Endings(files, logger),
     processLimits: new ProcessLimits((id) =>
       Promise.any(engines.flatMap((engine) => engine.countProcesses?.(id) ?? [])).catch(() => 0),
     ),

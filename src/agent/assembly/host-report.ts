@@ -5,7 +5,7 @@ import type { Registrator } from '../../host/registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { buildReport } from '../host-report/build-report.ts';
-import type { ContainerExits } from '../deployed/container-exits.ts';
+import type { ContainerRecorder } from '../deployed/container-recorder.ts';
 import type { ContainerList } from '../host-report/container-list.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
 import type { LocalState } from '../local/local-state.ts';
@@ -23,8 +23,8 @@ export function assembleHostReporter(
     readonly registrators: readonly Registrator[];
     readonly lists: readonly ContainerList[];
     readonly timeline: Timeline;
-    readonly state: Pick<LocalState, 'checks' | 'reportedChecks' | 'detailChanges'>;
-    readonly exits: ContainerExits;
+    readonly state: Pick<LocalState, 'reportedChecks' | 'detailChanges'>;
+    readonly exits: ContainerRecorder;
     readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   },
@@ -57,7 +57,6 @@ export function assembleHostReporter(
         exits: exits.current,
         deployed,
         events: timeline.read({ since: 0, container: '', withChecks: true }),
-        checks: Array.from(state.checks.values(), ({ check }) => check),
         checkDetails: state.reportedChecks(),
         problems: problems.current.filter(({ code }) => !problemKinds[code].isListedSeparately),
       }),

@@ -12,10 +12,8 @@ import {
   OpenedPorts,
   type PortWaitResources,
   type HostPorts,
-  ownershipOf,
   type RegistrationBackend,
   type Registrator,
-  type RunFacts,
   validateRegistratorOptions,
 } from '../../host/registrator/index.ts';
 import { ListenerQueries } from '../cluster/listener-queries.ts';
@@ -24,7 +22,7 @@ import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
-import { ContainerExits } from '../deployed/container-exits.ts';
+import { ContainerRecorder } from '../deployed/container-recorder.ts';
 import { ContainerList } from '../host-report/container-list.ts';
 import type { HostReporter } from '../host-report/host-reporter.ts';
 import { createAliasSource } from '../local/alias-source.ts';
@@ -48,7 +46,7 @@ import { assembleRestoredContainers } from './restored-containers.ts';
 
 export interface LocalComponents {
   readonly timeline: Timeline;
-  readonly exits: ContainerExits;
+  readonly exits: ContainerRecorder;
   /** The containers of each registrator's engine, in the same order. */
   readonly lists: readonly ContainerList[];
   readonly deployed: DeployedContainers;
@@ -71,16 +69,16 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const { config, settings, clock, random, logger, metrics, files, nodeId, engines, shell } = context;
   const { nodeAddress } = context.addresses;
   const { nodeMeta, cacheGeneration, tokens, role, membership } = cluster;
-  const timeline: Timeline = new Timeline(clock, {
-    causeOf: (id) => exits.historyOf(id).lastCause,
-    runOf: (id) => runOf(id),
-  });
-  const state = new LocalState({
+  const timeline = new Timeline(clock);
+  const state: LocalState = new LocalState({
     clock,
     random,
     options: localStateOptions(config),
     onDirty: () => sync.trigger(),
-    onEvent: (event) => timeline.recordLocalEvent(event, (id) => state.services.get(id)?.service),
+    onEvent: (event) => {
+      timeline.recordLocalEvent(event, state);
+      if (event.kind === 'registered' || event.kind === 'moved') exits.servicesChanged();
+    },
   });
   state.onChange(cacheGeneration.agentChanged);
   const remoteExec = new RemoteExec({
@@ -188,16 +186,14 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       containerDefault,
     ]),
   };
-  const runOf = (containerId: string): RunFacts | undefined =>
-    registrators.flatMap((registrator) => registrator.trackedContainers()).find(({ id }) => containerId.startsWith(id))
-      ?.run;
-  const exits: ContainerExits = new ContainerExits(clock, {
-    servicesOf: (containerId) =>
-      [...state.services.values()]
-        .filter(({ service }) => ownershipOf({ meta: service.Meta ?? {} })?.container === containerId)
-        .map(({ service }) => service.Service),
-    stopSignalOf: (containerId) => runOf(containerId)?.stopSignal,
+  const exits: ContainerRecorder = new ContainerRecorder({
+    clock,
+    logger,
+    files,
     labelNamespace: config.registrator.labelNamespace,
+    registrators: () => registrators,
+    services: () => state.services.values().map(({ service }) => service),
+    onChange: (change) => timeline.recordLedgerChange(change),
   });
   const reconcile = (): void => {
     for (const registrator of registrators) registrator.reconcile();
@@ -210,7 +206,6 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const portWaits = { watches, opened: new OpenedPorts(files, logger) };
   void context.host.registrations.scanned.then(() => portWaits.opened.forgetUnclaimed());
   const registrators = createRegistrators(context, backend, hostPorts, portWaits, {
-    timeline,
     exits,
     restoredContainers,
   });
@@ -253,7 +248,7 @@ function createRegistrators(
   backend: RegistrationBackend,
   hostPorts: HostPorts,
   portWaits: PortWaitResources,
-  { timeline, exits, restoredContainers }: Pick<LocalComponents, 'timeline' | 'exits' | 'restoredContainers'>,
+  { exits, restoredContainers }: Pick<LocalComponents, 'exits' | 'restoredContainers'>,
 ): readonly Registrator[] {
   const { settings, clock, random, logger, metrics, engines } = context;
   const { facts, hostAddress } = context.addresses;
@@ -295,12 +290,10 @@ function createRegistrators(
       random,
       logger: logger.named('registrator'),
       metrics: gauges.add(),
-      onEngineEvent: (event) => {
-        exits.record(event);
-        timeline.recordEngineEvent(event);
-      },
+      onEngineEvent: (event) => exits.record(event),
       onEngineUp: () => {
         problem.connected();
+        exits.engineConnected();
         hostAddress.onEngineConnected();
         // A later engine may turn out to have the same ID as this one.
         for (const later of registrators.slice(index + 1)) later.reconcile();

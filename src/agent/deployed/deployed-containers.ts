@@ -9,27 +9,28 @@ import {
   isBroken,
   isDeliberate,
 } from '../../base/lib/index.ts';
-import type { HealthCheck } from '../../base/model/index.ts';
+import { type ContainerFailure, type DetailedCheck, failuresIn } from '../../base/model/index.ts';
+import { assess, PassHistory, settlingMs } from '../../host/containers/index.ts';
 import { type ContainerExplanation, isStateCheckId } from '../../host/registrator/index.ts';
-import { maintenanceOf } from '../../views/index.ts';
-import type { ContainerExits } from './container-exits.ts';
-import { assess, type DeployedExplanation, deployedRecordOf, mayBeReleasing } from './assessment.ts';
-import { type Endings, settlingMs } from './endings.ts';
-import { PassHistory } from './pass-history.ts';
+import type { ContainerRecorder } from './container-recorder.ts';
 import type { ProcessLimits } from './process-limits.ts';
 import type { ReleaseLocks } from './release-locks.ts';
 
 /** How often the containers are assessed at least, in ms. It is the usual interval of a scrape. */
 const intervalMs = 15_000;
+/** How long a new container may fail its checks or restart while its deployment waits for it, in ms. */
+const startupMs = 120_000;
+
+type DeployedExplanation = ContainerExplanation &
+  Required<Pick<ContainerExplanation, 'compose' | 'deployment' | 'verdict'>>;
 
 interface DeployedContainersOptions {
   /** Lists all containers of the host. */
   readonly list: () => Promise<readonly ContainerExplanation[]>;
   /** Returns the running containers without a request. */
   readonly tracked: () => readonly ContainerExplanation[];
-  readonly checksOf: (serviceId: string) => readonly HealthCheck[];
-  readonly exits: Pick<ContainerExits, 'current' | 'historyOf'>;
-  readonly endings: Endings;
+  readonly checksOf: (serviceId: string) => readonly DetailedCheck[];
+  readonly exits: ContainerRecorder;
   readonly processLimits: ProcessLimits;
   readonly locks: Pick<ReleaseLocks, 'isHeld' | 'refresh'>;
   readonly clock: Clock;
@@ -44,6 +45,8 @@ export class DeployedContainers implements Indexed {
   /** The verdicts of the last update, by the container's short ID. */
   #verdicts = new Map<string, ContainerVerdict | undefined>();
   #current: readonly DeployedContainer[] = [];
+  /** The containers of the last update. */
+  #listed: readonly ContainerExplanation[] = [];
   #isStarted = false;
   #pollTimer: Timer | undefined;
   #recheckTimer: Timer | undefined;
@@ -63,6 +66,7 @@ export class DeployedContainers implements Indexed {
 
   start(): void {
     this.#isStarted = true;
+    void this.#options.exits.load();
     this.#schedulePoll();
   }
 
@@ -74,10 +78,13 @@ export class DeployedContainers implements Indexed {
 
   /** @param containers All containers of the host. One that is missing counts as removed. */
   async update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]> {
-    const { endings, locks, clock } = this.#options;
-    await endings.load();
+    const { exits, locks, clock } = this.#options;
+    // The list can be a few seconds older than the events.
+    const existing = this.#withoutRemoved(containers);
+    await exits.observeAll(existing);
+    this.#listed = existing;
     const nowMs = clock.wallMs();
-    const assessed = this.#assess(containers, nowMs);
+    const assessed = this.#assess(existing, nowMs);
     if (assessed.some(({ isExcusable }) => isExcusable)) await locks.refresh();
     const before = this.#current;
     this.#current = assessed.map(({ result, isExcusable }) => {
@@ -90,10 +97,19 @@ export class DeployedContainers implements Indexed {
     return this.#current;
   }
 
+  /** Returns the containers that are failing now. This method sends no request. */
+  failing(): readonly ContainerFailure[] {
+    const { exits, tracked, clock } = this.#options;
+    // A container that was running and is no longer tracked has exited, which `exits` reports.
+    const stopped = this.#listed.filter(({ startedAt, services }) => startedAt === '' && services.length === 0);
+    const byId = new Map([...stopped, ...tracked()].map((container) => [container.id, container]));
+    const containers = this.withVerdicts(this.#withoutRemoved([...byId.values()]));
+    return failuresIn({ containers, exits: exits.current, deployed: this.#current }, clock.wallMs());
+  }
+
   /** Adds the verdict to each container that still exists. This method sends no request. */
   withVerdicts(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[] {
-    const { exits, endings, processLimits, clock } = this.#options;
-    const lastExits = new Map(exits.current.map((exit) => [exit.id, exit]));
+    const { exits, processLimits, clock } = this.#options;
     this.#recordPasses(new Set(containers.map(({ id }) => id)));
     return containers.map((container) => {
       const { id, state } = container;
@@ -101,7 +117,7 @@ export class DeployedContainers implements Indexed {
       const verdict = assess({
         container,
         checks: this.#checksOf(container),
-        ending: endings.of(container, lastExits.get(id)),
+        ending: exits.endingOf(container),
         ...exits.historyOf(id),
         isAtProcessLimit: processLimits.isReached(id),
         hasNeverPassed: this.#passes.hasNeverPassed(id),
@@ -117,23 +133,24 @@ export class DeployedContainers implements Indexed {
   /** Until the registrator tracks a container, its service IDs may still have the checks of its predecessor. */
   #recordPasses(ids: ReadonlySet<string>): void {
     for (const container of this.#options.tracked())
-      if (ids.has(container.id)) this.#passes.record(container, this.#checksOf(container).filter(testsProgram));
+      if (ids.has(container.id)) this.#passes.record(container, this.#checksOf(container));
   }
 
-  #checksOf({ services }: ContainerExplanation): readonly HealthCheck[] {
-    return services.flatMap(({ id }) => this.#options.checksOf(id));
+  /** The check of a container's state only repeats what its explanation has as a value. */
+  #checksOf({ services }: ContainerExplanation): readonly DetailedCheck[] {
+    return services.flatMap(({ id }) => this.#options.checksOf(id).filter((it) => !isStateCheckId(it.CheckID, id)));
+  }
+
+  #withoutRemoved(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[] {
+    const removed = new Set(this.#options.exits.current.filter(({ isRemoved }) => isRemoved).map(({ id }) => id));
+    return containers.filter(({ id, state }) => !removed.has(id) && state !== 'removing' && state !== 'removed');
   }
 
   #assess(
-    containers: readonly ContainerExplanation[],
+    existing: readonly ContainerExplanation[],
     nowMs: number,
   ): readonly { readonly result: DeployedContainer; readonly isExcusable: boolean }[] {
-    const { exits, endings, tracked } = this.#options;
-    // The list can be a few seconds older than the events.
-    const removed = new Set(exits.current.filter(({ isRemoved }) => isRemoved).map(({ id }) => id));
-    const existing = containers.filter(({ id, state }) => !removed.has(id) && !['removing', 'removed'].includes(state));
-    endings.update(existing, exits.current, nowMs);
-    this.#passes.retain([...existing, ...tracked()]);
+    this.#passes.retain([...existing, ...this.#options.tracked()]);
     const assessed = this.withVerdicts(existing);
     this.#verdicts = new Map(assessed.map(({ id, verdict }) => [id, verdict]));
     return assessed.filter(isDeployed).map((container) => {
@@ -161,7 +178,9 @@ export class DeployedContainers implements Indexed {
   /** No event tells that a release has ended, or that an exit has settled. */
   #scheduleRecheck(nowMs: number): void {
     this.#recheckTimer?.cancel();
-    const isChanging = this.#current.some(({ isReleasing, exitedMs }) => isReleasing || nowMs - exitedMs < settlingMs);
+    const isChanging =
+      this.#options.exits.needsList ||
+      this.#current.some(({ isReleasing, exitedMs }) => isReleasing || nowMs - exitedMs < settlingMs);
     if (this.#isStarted && isChanging)
       this.#recheckTimer = this.#options.clock.after(settlingMs, () => void this.#refresh());
   }
@@ -170,11 +189,12 @@ export class DeployedContainers implements Indexed {
     if (this.#isStarted) this.#pollTimer = this.#options.clock.after(intervalMs, () => void this.#poll());
   }
 
-  /** A host without a deployed container gets no requests for this. */
+  /** After the first list, a host gets requests for this only if it has a deployed or a failing container. */
   async #poll(): Promise<void> {
-    const { endings, processLimits, tracked } = this.#options;
-    await Promise.all([endings.load(), processLimits.sample(tracked())]);
-    if (!endings.isEmpty || tracked().some(({ deployment }) => deployment !== undefined)) await this.#refresh();
+    const { exits, processLimits, tracked } = this.#options;
+    await processLimits.sample(tracked());
+    const hasDeployed = this.#current.length > 0 || tracked().some(({ deployment }) => deployment !== undefined);
+    if (exits.needsList || hasDeployed || this.failing().length > 0) await this.#refresh();
     this.#schedulePoll();
   }
 
@@ -190,5 +210,29 @@ export class DeployedContainers implements Indexed {
 const isDeployed = (container: ContainerExplanation): container is DeployedExplanation =>
   container.deployment !== undefined && container.compose !== undefined && container.verdict !== undefined;
 
-const testsProgram = (check: HealthCheck): boolean =>
-  maintenanceOf(check) === undefined && !isStateCheckId(check.CheckID, check.ServiceID);
+function deployedRecordOf(container: DeployedExplanation): DeployedContainer {
+  const { id, name, image, compose, deployment, services, verdict } = container;
+  const { imageId, startedMs, exitedMs, exitCode, restarts } = deployment;
+  const { state, fault } = verdict;
+  const registeredAs = [...new Set(services.map((service) => service.name))];
+  return {
+    id,
+    name,
+    ...compose,
+    image,
+    imageId,
+    state,
+    startedMs,
+    exitedMs,
+    exitCode,
+    restarts,
+    registeredAs,
+    ...(fault && { fault }),
+  };
+}
+
+/** Returns whether a deployment in progress would explain the container's state. It does not excuse an older failure. */
+function mayBeReleasing({ fault, state }: DeployedContainer, createdMs: number, nowMs: number): boolean {
+  if (fault === undefined) return state === 'starting' || state === 'drained';
+  return isDeliberate(fault) || nowMs - createdMs < startupMs;
+}

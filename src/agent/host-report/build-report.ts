@@ -5,10 +5,10 @@ import { type DeployedContainer, redactUrl, redactUrls } from '../../base/lib/in
 import {
   type AgentProblem,
   type ContainerExit,
-  type HealthCheck,
   type HostReport,
   hostReportBytesMax,
   isNotableCheck,
+  lastServiceChanges,
   needsAttention,
   type ReportedCheck,
   type ReportedContainer,
@@ -16,7 +16,6 @@ import {
 } from '../../base/model/index.ts';
 import { deployedContainer, hostReport, reportedContainer } from '../../base/model/wire/index.ts';
 import { type ContainerExplanation, packDecisions } from '../../host/registrator/index.ts';
-import { lastServiceChanges } from '../../views/index.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import type { ContainerList } from './container-list.ts';
 import { checksThatFit } from './report-checks.ts';
@@ -40,8 +39,6 @@ interface ReportSources {
   readonly exits: readonly ContainerExit[];
   readonly deployed?: Pick<DeployedContainers, 'update' | 'withVerdicts'>;
   readonly events: readonly TimelineEvent[];
-  /** The current checks. They are needed only for the events of added and removed checks. */
-  readonly checks?: readonly HealthCheck[];
   readonly checkDetails?: readonly ReportedCheck[];
   readonly problems: readonly AgentProblem[];
 }
@@ -52,7 +49,7 @@ export interface PackedReport {
 }
 
 export async function buildReport(sources: ReportSources): Promise<PackedReport> {
-  const { lists, exits, deployed, events, checks = [], checkDetails = [], problems } = sources;
+  const { lists, exits, deployed, events, checkDetails = [], problems } = sources;
   const engines = await Promise.all(lists.map(listContainers));
   const all = engines.flatMap(({ containers }) => containers);
   const isComplete = engines.every(({ error }) => error === undefined);
@@ -65,7 +62,7 @@ export async function buildReport(sources: ReportSources): Promise<PackedReport>
     omittedContainers: all.length,
     exits,
     ...(assessed.length > 0 && { deployed: deployedThatFit(assessed) }),
-    changes: lastServiceChanges(events, checks).slice(-changesMax),
+    changes: lastServiceChanges(events).slice(-changesMax),
     problems: problems.slice(0, problemsMax),
   };
   // Very long names must leave space for the containers.

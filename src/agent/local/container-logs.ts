@@ -5,9 +5,9 @@
 import { AgentRequestError, type ContainerLogsApi } from '../../http/index.ts';
 import { type Clock, type ContainerLogs, type DockerEngine, EngineError } from '../../base/interfaces/index.ts';
 import { withTimeout } from '../../base/lib/index.ts';
+import { isFailedExit } from '../../base/model/index.ts';
 import type { ContainerExplanation, Registrator } from '../../host/registrator/index.ts';
-import { isFailedExit } from '../../views/index.ts';
-import type { ContainerExits } from '../deployed/container-exits.ts';
+import type { ContainerRecorder } from '../deployed/container-recorder.ts';
 
 /** The timeout for reading a container's logs, in ms. A logging driver can be slow, and Docker sets no timeout. */
 const timeoutMs = 10_000;
@@ -18,7 +18,7 @@ export class ContainerLogReader implements ContainerLogsApi {
   readonly #clock: Clock;
   readonly #registrators: readonly Registrator[];
   readonly #engines: readonly DockerEngine[];
-  readonly #exits: Pick<ContainerExits, 'historyOf'>;
+  readonly #exits: Pick<ContainerRecorder, 'historyOf'>;
   #running = 0;
 
   /** @param engines The engine of each registrator, in the same order. */
@@ -26,7 +26,7 @@ export class ContainerLogReader implements ContainerLogsApi {
     clock: Clock,
     registrators: readonly Registrator[],
     engines: readonly DockerEngine[],
-    exits: Pick<ContainerExits, 'historyOf'>,
+    exits: Pick<ContainerRecorder, 'historyOf'>,
   ) {
     this.#exits = exits;
     this.#clock = clock;

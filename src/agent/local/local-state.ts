@@ -361,7 +361,14 @@ export class LocalState {
     const Output = this.#options.discardCheckOutput ? '' : output;
     const { check: before, details: detailsBefore } = entry;
     this.#updateDetails(entry, status, result);
+    const hasFirstResult = (!detailsBefore.hasResult || detailsBefore.isStarting) && !entry.details.isStarting;
+    const turned = (): void => {
+      const detailedBefore = detailedCheckOf({ check: before, details: detailsBefore });
+      if (before.Status !== status || (status === 'critical' && hasFirstResult && entry.details.hasResult))
+        this.#onEvent({ kind: 'turned', check: detailedCheckOf(entry), before: detailedBefore });
+    };
     if (before.Status === status && before.Output === Output) {
+      turned();
       if (detailsBefore.hasResult !== entry.details.hasResult) this.#changed(false, before.ServiceID);
       return;
     }
@@ -369,10 +376,7 @@ export class LocalState {
       before.Status !== status || before.Output === '' || detailsBefore.caveat?.kind !== entry.details.caveat?.kind;
     entry.check = { ...before, Status: status, Output };
     this.#checkRecords.set(id, entry.check);
-    if (before.Status !== status) {
-      const detailedBefore = detailedCheckOf({ check: before, details: detailsBefore });
-      this.#onEvent({ kind: 'turned', check: detailedCheckOf(entry), before: detailedBefore });
-    }
+    turned();
     if (!change && entry.inSync && this.#options.checkUpdateIntervalMs > 0) {
       this.#deferOutput(entry, before.Output);
       this.#changed(false, before.ServiceID);

@@ -1,7 +1,7 @@
 /** Builds the last start-up lines, which tell the user how to find this host's services. */
 import { isAbsolute, relative } from 'node:path';
 import type { Config } from '../../base/config/index.ts';
-import { shellQuote } from '../../views/index.ts';
+import { shellQuote } from '../../base/lib/index.ts';
 import { httpListeners } from '../component-options.ts';
 import type { RunningExample } from '../example/example-service.ts';
 

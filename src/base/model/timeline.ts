@@ -57,6 +57,7 @@ export interface TimelineEvent {
   readonly hasCheck?: boolean;
   /** Set for check and maintenance events: the check's name. */
   readonly check?: string;
+  readonly checkId?: string;
   /** Set for check events: the old and new status, and the output. */
   readonly from?: string;
   readonly to?: string;
@@ -79,3 +80,25 @@ export interface TimelineEvent {
 /** Returns whether a check was added, replaced or removed. */
 export const isCheckEvent = ({ kind }: Pick<TimelineEvent, 'kind'>): boolean =>
   kind === 'check-set' || kind === 'check-removed';
+
+export type StatusEvent = Pick<TimelineEvent, 'kind' | 'serviceId' | 'at' | 'check' | 'from' | 'to' | 'changesStatus'>;
+
+/** Returns whether an event sets the status of its service, or that of a check. A first result can leave it critical. */
+export const setsStatus = ({ kind, from, to, changesStatus }: StatusEvent): boolean =>
+  kind === 'registered' || (kind === 'turned' && (from === undefined || from !== to)) || changesStatus === true;
+
+export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;
+
+/** Returns the last change of each registered service, oldest first. */
+export function lastServiceChanges(events: readonly TimelineEvent[]): readonly ServiceChange[] {
+  const changes = new Map<string, ServiceChange>();
+  for (const event of events) {
+    const { kind, service, serviceId, at, from } = event;
+    if (kind === 'gone') changes.delete(serviceId);
+    if (serviceId === '' || !setsStatus(event)) continue;
+    // A check's event moves only the time, because `doctor` concludes from the rest whether the service has ever passed.
+    const change = isCheckEvent(event) ? changes.get(serviceId) : { kind, service, serviceId, ...(from && { from }) };
+    if (change !== undefined) changes.set(serviceId, { ...change, at });
+  }
+  return [...changes.values()].sort((a, b) => a.at - b.at);
+}

@@ -1,5 +1,6 @@
 /** Describes where each service of an application runs, and where it should run but does not. */
-import { type ApplicationRow, applicationRowOf, containerStateOf, faultLabelOf } from '../../views/index.ts';
+import { containerStateOf } from '../../host/containers/index.ts';
+import { type ApplicationRow, applicationRowOf, faultLabelOf } from '../../views/index.ts';
 import {
   isListed,
   isNamedHost,

@@ -15,25 +15,6 @@ export interface ApplicationRow {
   readonly notes: readonly string[];
 }
 
-interface StateFacts {
-  readonly status: string;
-  readonly exitCode: number;
-  readonly isJob: boolean;
-  readonly health: string | undefined;
-  readonly isInMaintenance: boolean;
-  readonly isDrained: boolean;
-  readonly isServing: boolean;
-}
-
-export function containerStateOf(facts: StateFacts): string {
-  const { status, exitCode, isJob, health } = facts;
-  if (status !== 'running') return isJob && status === 'exited' && exitCode === 0 ? 'completed' : status;
-  if (facts.isInMaintenance) return 'maintenance';
-  if (facts.isDrained) return 'drained';
-  if (health === 'starting') return health;
-  return facts.isServing ? (health ?? status) : 'unhealthy';
-}
-
 export function applicationRowOf(
   host: string,
   container: Pick<

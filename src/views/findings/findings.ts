@@ -1,6 +1,6 @@
 /** Combines the catalog and the hosts' reports into the findings of one service or of the whole datacenter. */
 import { isBroken, readServiceMeta } from '../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../base/model/index.ts';
+import { type ReceivedHostReport, successorsIn } from '../../base/model/index.ts';
 import { groupBy } from '../group-by.ts';
 import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
 import { containerFindings, repeatedCodes } from './container-findings.ts';
@@ -8,7 +8,6 @@ import { criticalFirst, type Finding } from './finding.ts';
 import { healthcheckFinding, type Instance, instanceFinding, withoutRepeatedNodeChecks } from './instance-findings.ts';
 import { memoryFindings } from './memory-findings.ts';
 import { mixedImageFindings } from './mixed-image-findings.ts';
-import { successorsIn } from './replacements.ts';
 import { separateVolumeFindings } from './separate-volume-findings.ts';
 import { sharedNameFindings } from './shared-name-findings.ts';
 

@@ -2,9 +2,8 @@
  * Runs the histories of planned containers on a fake engine with a virtual clock, and then serves the agent's HTTP API
  * on loopback. The registrator, the checks, the verdicts, the host report, the server and the API are the real ones.
  */
-import { ContainerExits } from '../../../src/agent/deployed/container-exits.ts';
+import type { ContainerRecorder } from '../../../src/agent/deployed/container-recorder.ts';
 import { DeployedContainers } from '../../../src/agent/deployed/deployed-containers.ts';
-import { Endings } from '../../../src/agent/deployed/endings.ts';
 import { ProcessLimits } from '../../../src/agent/deployed/process-limits.ts';
 import { buildReport } from '../../../src/agent/host-report/build-report.ts';
 import { ContainerList } from '../../../src/agent/host-report/container-list.ts';
@@ -30,6 +29,7 @@ import { silentMetrics as metrics } from '../metrics.ts';
 import { SeededRandom } from '../sim/seeded-random.ts';
 import { uncached } from '../uncached.ts';
 import type { PlannedContainer } from './generate.ts';
+import { createRecorder } from '../components/container-recorder.ts';
 import { failingCommand, historySeconds, kindOf } from './kinds.ts';
 
 export const nodeName = 'reghost';
@@ -142,7 +142,7 @@ const checksOf = ({ state }: AgentOnHost, serviceId: string) =>
 interface AgentParts {
   readonly agent: AgentOnHost;
   readonly timeline: Timeline;
-  readonly exits: ContainerExits;
+  readonly exits: ContainerRecorder;
   readonly list: ContainerList;
   readonly deployed: DeployedContainers;
 }
@@ -150,21 +150,15 @@ interface AgentParts {
 async function assembleAgent(): Promise<AgentParts> {
   const agent: AgentOnHost = await agentOnHost(
     {},
-    (event) => {
-      exits.record(event);
-      timeline.recordEngineEvent(event);
-    },
-    (event) => timeline.recordLocalEvent(event, (id) => agent.state.services.get(id)?.service),
+    (event) => exits.record(event),
+    (event) => timeline.recordLocalEvent(event, agent.state),
   );
   const { clock, registrator } = agent;
-  const timeline = new Timeline(clock, {
-    causeOf: (id) => exits.historyOf(id).lastCause,
-    runOf: (id) => registrator.trackedContainers().find((each) => each.id === id)?.run,
-  });
-  const exits = new ContainerExits(clock, {
-    servicesOf: (id) => servicesOf(agent, id),
-    stopSignalOf: () => undefined,
-    labelNamespace: 'portolan',
+  const timeline = new Timeline(clock);
+  const exits: ContainerRecorder = createRecorder(clock, {
+    registrators: () => [registrator],
+    services: () => agent.state.services.values().map(({ service }) => service),
+    onChange: (change) => timeline.recordLedgerChange(change),
   });
   const list = new ContainerList(registrator, clock);
   const deployed = new DeployedContainers({
@@ -172,7 +166,6 @@ async function assembleAgent(): Promise<AgentParts> {
     tracked: () => registrator.trackedContainers(),
     checksOf: (id) => checksOf(agent, id),
     exits,
-    endings: new Endings(undefined, logger),
     processLimits: new ProcessLimits(async () => 0),
     locks: { isHeld: () => false, refresh: async () => {} },
     clock,
@@ -214,7 +207,6 @@ async function sendReport({ agent, timeline, exits, list, deployed }: AgentParts
     exits: exits.current,
     deployed,
     events,
-    checks: Array.from(agent.state.checks.values(), ({ check }) => check),
     problems: [],
   });
   const received = decodeShape(hostReport, encodeShape(hostReport, Report));

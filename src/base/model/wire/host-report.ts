@@ -13,10 +13,10 @@ import type {
   ReportedService,
   ReportedSetting,
   ReportedSkip,
-  ServiceChange,
   StoredHostReport,
 } from '../host-report.ts';
 import type { AgentProblem } from '../problem.ts';
+import type { ServiceChange } from '../timeline.ts';
 import { dcFields, writeFields } from './common-fields.ts';
 
 const { bool, bytes, fullList, int, str, uint } = shapes;

@@ -1,7 +1,7 @@
 /** Words the evidence of a container. The functions are pure. */
 import { constants } from 'node:os';
 import { redactPublishedText } from '../../../base/lib/index.ts';
-import { signalOfExit } from '../../../host/registrator/index.ts';
+import { signalOfExit } from '../../../host/containers/index.ts';
 import {
   asSentence,
   count,

@@ -1,5 +1,7 @@
 /** Decides on which hosts each service runs after the deployment. */
 import { memoize } from '../../../base/lib/index.ts';
+import { isFailedExit } from '../../../base/model/index.ts';
+import { causeOfExit } from '../../../host/containers/index.ts';
 import { namesIn } from '../../input/block.ts';
 import { isSharedSource } from '../../input/data-names.ts';
 import type { Host } from '../../input/hosts.ts';
@@ -17,9 +19,6 @@ import {
   onEachHost,
 } from './service-on-host.ts';
 import { settingsOf } from './variables.ts';
-
-/** The exit codes of a container that was stopped on purpose: a clean exit, SIGKILL and SIGTERM. */
-const stoppedExitCodes = [0, 137, 143];
 
 export interface Placement {
   readonly service: Service;
@@ -118,7 +117,7 @@ function placeRollout(situation: Situation, service: Service): Placement {
   const occupied = onHosts.filter(({ containers }) => containers.length > 0);
   const hasFailed = (serviceOnHost: ServiceOnHost): boolean =>
     serviceOnHost.containers.length > service.replicas ||
-    serviceOnHost.containers.some(({ exitCode }) => !stoppedExitCodes.includes(exitCode));
+    serviceOnHost.containers.some(({ exitCode }) => isFailedExit(causeOfExit({ exitCode })));
   const current = occupied.filter(
     (serviceOnHost) => isStartedOrCreated(serviceOnHost) || (!isStateful(serviceOnHost) && hasFailed(serviceOnHost)),
   );

@@ -5,6 +5,7 @@
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import { isStopSignal, signalMax, signalNumber, stopSignalOf } from '../../containers/index.ts';
 import { generalVariablesOf } from '../labels/parse.ts';
 import type { RegistratorOptions } from '../options/options.ts';
 
@@ -20,41 +21,6 @@ const stopTimeoutSecondsDefault = 10;
  * so no SIGKILL follows.
  */
 const otherSignalMs = 10_000;
-
-/** The Linux signal names in the order of their numbers, starting at 1. */
-const signalNames =
-  'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS';
-const signalNumbers: ReadonlyMap<string, number> = new Map([
-  ...signalNames.split(' ').map((name, index) => [name, index + 1] as const),
-  ['IOT', 6],
-  ['CLD', 17],
-  ['POLL', 29],
-]);
-const realtimeSignalMin = 34;
-export const signalMax = 64;
-
-/**
- * SIGINT, SIGKILL and SIGTERM count as a stop for every container, in addition to its configured stop signal. SIGQUIT is excluded
- * because it makes a JVM print a thread dump.
- */
-export const terminatingSignals: ReadonlySet<number> = new Set([2, 9, 15]);
-const stopSignalDefault = 15;
-
-/** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
-export function signalNumber(text: string): number | undefined {
-  const name = text.trim().toUpperCase().replace(/^SIG/, '');
-  if (/^\d+$/.test(name)) return Number(name);
-  const [, base, offset = '0'] = /^(RTMIN|RTMAX)([+-]\d+)?$/.exec(name) ?? [];
-  if (base === undefined) return signalNumbers.get(name);
-  return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
-}
-
-export const stopSignalOf = ({ Config: config }: ContainerInspect): number =>
-  signalNumber(config?.StopSignal ?? '') ?? stopSignalDefault;
-
-/** @param stopSignal The container's configured stop signal. */
-export const isStopSignal = (signal: number, stopSignal = stopSignalDefault): boolean =>
-  signal === stopSignal || terminatingSignals.has(signal);
 
 const taskStopNote = `${stateNotePrefixes.stopping} (ECS is stopping its task)`;
 const signalNote = new RegExp(String.raw`^${stateNotePrefixes.stopping} \(signal (\d+) at (\S+)\)`);

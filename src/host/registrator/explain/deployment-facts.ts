@@ -1,10 +1,11 @@
 /** Recognizes the containers of `portolan deploy`, and reads what tells whether they run as expected. */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
+import { mayBeJob, type RunFacts } from '../../containers/index.ts';
 import { composeLabels, labelsOf, shortId } from '../container/container-facts.ts';
 import { generalVariablesOf } from '../labels/parse.ts';
 import { isIgnored } from '../mapping/container-filter.ts';
 import { workerLabel } from '../mapping/cluster-ports/derived-ports.ts';
-import { mayBeJob, type RunFacts, runFactsOf } from '../engine/runs.ts';
+import { runFactsOf } from '../engine/run-facts.ts';
 
 export interface DeploymentFacts extends RunFacts {
   readonly imageId: string;

@@ -11,6 +11,7 @@ import {
   EngineError,
 } from '../../../base/interfaces/index.ts';
 import { commandLine, baseNameOf, type ContainerVerdict, ecsAdvice, runSliced } from '../../../base/lib/index.ts';
+import { endedRunOf, isCompletedBatch, type ReportedState, type RunFacts } from '../../containers/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
 import {
@@ -35,7 +36,7 @@ import type { Decision, Skipped } from '../mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from '../mapping/map-container.ts';
 import { ownershipOf } from '../mapping/ownership-metadata.ts';
 import type { Settings } from '../mapping/option-validation.ts';
-import { endedRunOf, isCompletedBatch, type RunFacts, runFactsOf } from '../engine/runs.ts';
+import { runFactsOf } from '../engine/run-facts.ts';
 
 /** The maximum number of stopped containers that are inspected for a start error. The engine lists the newest first. */
 const startErrorsMax = 20;
@@ -67,6 +68,8 @@ export interface ContainerExplanation {
   readonly run?: RunFacts;
   /** The exit code of a container that was not inspected, if the engine's list has it. */
   readonly exitCode?: number;
+  /** What the check "Container state" of its services reports while it runs. */
+  readonly reportedState?: ReportedState;
   /** The agent adds it, because it also depends on the checks and on earlier exits. */
   readonly verdict?: ContainerVerdict;
   /** Undefined unless `portolan deploy` has created the container. */

@@ -5,9 +5,18 @@
 import { formatGoDurationMs } from '../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import {
+  endedRunOf,
+  estimateStarts,
+  isCompletedBatch,
+  type ReportedState,
+  signalOfExit,
+  stableRunMs,
+  trafficEndMs,
+} from '../../containers/index.ts';
 import { containerName, isRunning } from '../container/container-facts.ts';
 import type { RegistratorOptions } from '../options/options.ts';
-import { endedRunOf, isCompletedBatch, runFactsOf, signalOfExit, stableRunMs } from '../engine/runs.ts';
+import { runFactsOf } from '../engine/run-facts.ts';
 import { withClearAdvice } from './state-check.ts';
 import { type Stopping, stopReactionOf, StopSignals } from '../engine/stop-signals.ts';
 
@@ -33,6 +42,13 @@ export type Verdict = {
   | { readonly kind: 'absent' }
 );
 
+/** Returns the state that the verdict's note reports about a running container. */
+export function reportedStateOf(verdict: Verdict): ReportedState | undefined {
+  if (verdict.kind !== 'present' || verdict.note === undefined) return undefined;
+  if (verdict.onStop !== undefined) return 'stopping';
+  return verdict.inferred === undefined ? 'paused' : 'restart-loop';
+}
+
 type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'labelNamespace' | 'flapCount' | 'flapWindowMs'>;
 
 /**
@@ -40,16 +56,6 @@ type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'labelNamespace
  * ms.
  */
 const transitionRecheckMs = 1_000;
-/**
- * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
- * ten seconds.
- */
-const restartDelayMs = 100;
-/**
- * The time that starting a container can take on a busy host, in ms. It is subtracted from the gap between an exit and
- * the next start to estimate the restart delay.
- */
-const startSlackMs = 2_000;
 /**
  * The interval at which a stop or a restart loop is compared with the checks and the other instances, in ms. The
  * shorter interval applies just after a stop signal, when other replicas are most likely to be signalled too.
@@ -108,7 +114,7 @@ export class ContainerLifecycle {
 
   #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
     if (this.#hasCompletedBatch) return;
-    const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
+    const estimated = estimateStarts(inspect, { monotonicMs: nowMs, wallMs });
     if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
   }
 
@@ -193,17 +199,9 @@ export class ContainerLifecycle {
     return this.#startedAt === '' && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
   }
 
-  /**
-   * Returns a note if the container is in a restart loop, which means `flapCount` starts within `flapWindowMs`. The loop
-   * counts as over `flapWindowMs` after the first of those starts. If a restart is pending, the last start is used
-   * instead. This keeps the loop active while the engine delays the restart, which can take a minute.
-   */
   #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
-    if (policy.flapCount === 0 || this.#hasCompletedBatch || this.#starts.length < policy.flapCount) return undefined;
-    const [first, last] = [this.#starts[0]!, this.#starts.at(-1)!];
-    if (last - first >= policy.flapWindowMs) return undefined;
-    const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
-    if (remainingMs <= 0) return undefined;
+    const remainingMs = trafficEndMs(this.#starts, policy, isRestarting) - nowMs;
+    if (this.#hasCompletedBatch || remainingMs <= 0) return undefined;
     const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
     const note = `${stateNotePrefixes.restartLoop}: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
     return { note, recheckMs: remainingMs };
@@ -219,23 +217,6 @@ function describeStop(
   const end = limitMs === Infinity ? 'when the container exits' : `${formatGoDurationMs(limitMs)} after the signal`;
   const recheckMs = nowMs - sinceMs < inferredRecheckMs ? earlyStopRecheckMs : inferredRecheckMs;
   return { note: withClearAdvice(note, end, name), recheckMs, inferred: 'stop' };
-}
-
-/**
- * Estimates the times of recent starts that the registrator did not observe. The engine doubles its delay before each
- * restart, so the number of restarts can be computed from the last delay. That number is capped at `RestartCount`,
- * which the engine resets on a manual start. As an upper bound, each earlier delay is assumed to equal the last one.
- */
-function estimateRecentStarts({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
-  const startedMs = Date.parse(State?.StartedAt ?? '');
-  const isWaitingToRestart = State?.Restarting === true;
-  // If the container is still waiting for its restart, the time since its exit is used as a lower bound of the delay.
-  const delayMs = (isWaitingToRestart ? wallMs : startedMs) - Date.parse(State?.FinishedAt ?? '');
-  const delays = Math.min(RestartCount, 1 + Math.floor(Math.log2((delayMs - startSlackMs) / restartDelayMs)));
-  if (!(delays > 0)) return [];
-  const lastMs = nowMs - Math.max(0, wallMs - startedMs);
-  const starts = isWaitingToRestart ? delays : delays + 1;
-  return Array.from({ length: starts }, (_, index) => lastMs - (starts - 1 - index) * delayMs);
 }
 
 /** Returns whether `-deregister=on-success` keeps the services. Termination by a signal counts as a success there. */

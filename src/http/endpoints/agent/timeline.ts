@@ -34,7 +34,12 @@ async function readTimeline(api: EndpointContext, request: ApiRequest): Promise<
   const index = await waitForLocalIndex(api, request, [timeline]);
   const authorizer = await authorize(api, request);
   const events = timeline
-    .read({ since: Number(since), container: request.query.get('container'), withChecks: request.query.has('checks') })
+    .read({
+      since: Number(since),
+      container: request.query.get('container'),
+      withChecks: request.query.has('checks'),
+      withPauses: request.query.has('pauses'),
+    })
     .filter((event) => authorizer === null || mayRead(authorizer, event, api.agent.nodeName));
   const view: TimelineView = { events };
   return json(request, view, [index]);

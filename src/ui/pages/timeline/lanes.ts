@@ -149,12 +149,13 @@ function segmentsOf(
   // This finds the initial state of each check. A check without an event has always had its current status. A check
   // with events started in the `from` state of its first event, and did not exist before an event without one.
   const states = new Map(checks.map((it) => [it.Name, drawnState(it.Name, it.Status, it.Output, it)]));
-  // A first result that is critical has no event, so the state after a check's addition is taken from what follows it.
+  // A first critical result may lack an event, so the state after a check's addition is taken from what follows it.
   const stateAfter = new Map<TimelineEvent, CheckState | undefined>();
   for (const event of events.filter(({ kind }) => checkKinds.has(kind)).reverse()) {
     const { check = '', from, previousOutput = '' } = event;
     stateAfter.set(event, states.get(check));
-    if (from === undefined) states.delete(check);
+    if (event.isInitial) states.set(check, states.get(check) ?? drawnState(check, event.to!, event.output!, event));
+    else if (from === undefined) states.delete(check);
     else
       states.set(
         check,

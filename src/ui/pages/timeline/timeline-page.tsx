@@ -4,14 +4,7 @@ import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../../http/index.ts';
 import { portWaitNamed } from '../../../base/lib/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
-import {
-  formatDuration,
-  marksFailure,
-  type State,
-  stopPeriodsOf,
-  withExitCauses,
-  withoutRepetitions,
-} from '../../../views/index.ts';
+import { formatDuration, marksFailure, type State, stopPeriodsOf, withoutRepetitions } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
@@ -97,7 +90,7 @@ function Timeline(props: {
   readonly checks: Readonly<Record<string, HealthCheck>> | undefined;
 }): JSX.Element {
   const { title, node, checks } = props;
-  const events = useMemo(() => withExitCauses(props.events), [props.events]);
+  const { events } = props;
   const stops = useMemo(() => stopPeriodsOf(events), [events]);
   // The newest event's time is used if it is later than the browser's time, because the agent's clock may be ahead.
   const nowMs = Math.max(now.value, events.at(-1)!.at);

@@ -5,6 +5,7 @@ import type { ContainerVerdict } from '../../../../src/base/lib/index.ts';
 import type { HealthCheck } from '../../../../src/base/model/index.ts';
 import type { CliDependencies, CliIo } from '../../../../src/cli/command.ts';
 import type { ContainerExplanation, Registrator } from '../../../../src/host/registrator/index.ts';
+import { recorderOptions } from '../../components/container-recorder.ts';
 import { deployedLabels } from '../../components/deployed-labels.ts';
 import { FakeBackend, hostAddress, silentLogger as logger } from '../../components/registrator.ts';
 import { silentMetrics as metrics } from '../../metrics.ts';
@@ -67,11 +68,15 @@ export class RestartingHost {
 
   private constructor(code: AgentCode) {
     const { clock } = this;
-    const exits = new code.ContainerExits(clock, {
-      servicesOf: () => [...this.#backend.services.values()].map(({ name }) => name),
-      stopSignalOf: () => undefined,
-      labelNamespace: 'portolan',
-    });
+    const services = () =>
+      [...this.#backend.services.values()].map(({ name, meta }) => ({ Service: name, Meta: meta }));
+    const exits = code.ContainerRecorder
+      ? new code.ContainerRecorder(recorderOptions(clock, { services, registrators: () => [this.#registrator] }))
+      : new code.ContainerExits!(clock, {
+          servicesOf: () => services().map(({ Service }) => Service),
+          stopSignalOf: () => undefined,
+          labelNamespace: 'portolan',
+        });
     this.#code = code;
     this.#registrator = code.createRegistrator({
       clock,
@@ -92,7 +97,7 @@ export class RestartingHost {
       tracked: () => this.#registrator.trackedContainers(),
       checksOf: () => this.#checks(),
       exits,
-      endings: new code.Endings(undefined, logger),
+      ...(code.Endings && { endings: new code.Endings(undefined, logger) }),
       processLimits: new code.ProcessLimits(async () => 0),
       locks: { isHeld: () => false, refresh: async () => {} },
       clock,

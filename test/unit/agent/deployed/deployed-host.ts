@@ -1,10 +1,9 @@
 /** A host whose deployed containers pass through a real registrator and the report's wire format. */
 import { DeployedContainers } from '../../../../src/agent/deployed/deployed-containers.ts';
-import { Endings } from '../../../../src/agent/deployed/endings.ts';
 import { ProcessLimits } from '../../../../src/agent/deployed/process-limits.ts';
 import { ReleaseLocks } from '../../../../src/agent/deployed/release-locks.ts';
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
-import { ContainerExits } from '../../../../src/agent/deployed/container-exits.ts';
+import type { ContainerRecorder } from '../../../../src/agent/deployed/container-recorder.ts';
 import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import { decodeShape, encodeShape } from '../../../../src/base/codec/index.ts';
 import type { Metrics } from '../../../../src/base/interfaces/index.ts';
@@ -17,6 +16,7 @@ import { silentLogger } from '../../../helpers/components/registrator.ts';
 import { silentMetrics } from '../../../helpers/metrics.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
+import { createRecorder } from '../../../helpers/components/container-recorder.ts';
 import { Host } from '../../host/registrator/reconcile/simulated-host.ts';
 
 export class DeployedHost extends Host {
@@ -29,15 +29,11 @@ export class DeployedHost extends Host {
   lockVersion: number | undefined;
   areServersFrozen = false;
   processCount = 1;
-  #agent!: { registrator: Registrator; exits: ContainerExits; deployed: DeployedContainers; list: ContainerList };
+  #agent!: { registrator: Registrator; exits: ContainerRecorder; deployed: DeployedContainers; list: ContainerList };
 
   async startAgent(): Promise<this> {
     const { clock } = this;
-    const exits = new ContainerExits(clock, {
-      servicesOf: () => [],
-      stopSignalOf: () => undefined,
-      labelNamespace: 'portolan',
-    });
+    const exits: ContainerRecorder = createRecorder(clock, { files: this.files, registrators: () => [registrator] });
     const registrator = this.boot({}, silentLogger, { onEngineEvent: (event) => exits.record(event) });
     const call = (): Promise<unknown> => {
       const Entries = this.lockVersion ? [{ Name: 'shop-portolan-deployment-dc1', ModifyIndex: this.lockVersion }] : [];
@@ -51,7 +47,6 @@ export class DeployedHost extends Host {
       tracked: () => registrator.trackedContainers(),
       checksOf: () => this.checks as HealthCheck[],
       exits,
-      endings: new Endings(this.files, silentLogger),
       processLimits: new ProcessLimits(() => Promise.resolve(this.processCount)),
       locks: new ReleaseLocks({ caller: { call } as NamedCaller, datacenter: 'dc1', token: () => '', clock }),
       clock,

@@ -1,9 +1,8 @@
 /** Connects every reader of a verdict to one container. The registrator, the checks and the assessment are the real ones. */
 import { DeployedContainers } from '../../../../src/agent/deployed/deployed-containers.ts';
-import { Endings } from '../../../../src/agent/deployed/endings.ts';
 import { ProcessLimits } from '../../../../src/agent/deployed/process-limits.ts';
 import { buildReport } from '../../../../src/agent/host-report/build-report.ts';
-import { ContainerExits } from '../../../../src/agent/deployed/container-exits.ts';
+import type { ContainerRecorder } from '../../../../src/agent/deployed/container-recorder.ts';
 import { ContainerList } from '../../../../src/agent/host-report/container-list.ts';
 import type { AgentClient } from '../../../../src/api-client/index.ts';
 import { decodeShape, encodeShape } from '../../../../src/base/codec/index.ts';
@@ -19,6 +18,7 @@ import { silentLogger as logger } from '../../../helpers/components/registrator.
 import { silentMetrics } from '../../../helpers/metrics.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { onHosts, plan, reportOf, requestOf, type Sample, verify } from '../../deployment/sample.ts';
+import { createRecorder } from '../../../helpers/components/container-recorder.ts';
 import { type AgentOnHost, agentOnHost } from '../../../helpers/components/agent-on-host.ts';
 
 const name = 'shop-app-1';
@@ -39,7 +39,7 @@ export class Readers {
   /** The last value of each gauge, by the last word of its name. */
   readonly gauges = new Map<string, number>();
   #definition: Definition = {};
-  #agent!: { exits: ContainerExits; deployed: DeployedContainers; list: ContainerList };
+  #agent!: { exits: ContainerRecorder; deployed: DeployedContainers; list: ContainerList };
   readonly client = {
     endpoint: 'http://localhost',
     json: (_: string, path: string) => this.#respond(path),
@@ -132,10 +132,9 @@ export class Readers {
   #startAgent(): void {
     const { clock, registrator } = this.host;
     const tracked = () => registrator.trackedContainers();
-    const exits = new ContainerExits(clock, {
-      servicesOf: () => this.instances().map(({ Service }) => Service.Service),
-      stopSignalOf: () => tracked()[0]?.run?.stopSignal,
-      labelNamespace: 'portolan',
+    const exits = createRecorder(clock, {
+      registrators: () => [registrator],
+      services: () => this.instances().map(({ Service }) => Service),
     });
     const list = new ContainerList(registrator, clock);
     const gauge: Metrics['gauge'] = (key, value) => void this.gauges.set(key.at(-1)!, value);
@@ -144,7 +143,6 @@ export class Readers {
       tracked,
       checksOf: (id) => this.host.state.detailedChecksOf(id),
       exits,
-      endings: new Endings(undefined, logger),
       processLimits: new ProcessLimits(async () => 0),
       locks: { isHeld: () => false, refresh: async () => {} },
       clock,

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { Timeline } from '../../../../src/agent/local/timeline.ts';
 import { emptyService, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
+import { createRecorder } from '../../../helpers/components/container-recorder.ts';
 import { bytesRetainedBy } from '../../../helpers/retained-memory.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -14,6 +15,9 @@ const service = (ID: string, Meta: Readonly<Record<string, string>> = {}): NodeS
   CreateIndex: 0,
   ModifyIndex: 0,
 });
+const stateWith = (own: NodeService) =>
+  ({ services: new Map([[own.ID, { service: own }]]), detailedChecksOf: () => [] }) as unknown as LocalState;
+const noState = stateWith(service('other'));
 const ofContainer = { 'portolan-engine': 'E', 'portolan-container': 'c0ffee', 'portolan-port': '80/tcp' };
 const engineEvent = (Action: string, Attributes: Readonly<Record<string, string>>) => ({
   Type: 'container',
@@ -26,16 +30,18 @@ const check = (Status: string, Output: string) =>
   ({ CheckID: 'c', Name: 'HTTP', Status, Output, ServiceID: 'h:shop:80', ServiceName: 'web' }) as HealthCheck;
 
 test('the timeline records container, service and check events in order, with the container name', () => {
-  const timeline = new Timeline(new VirtualClock());
+  const clock = new VirtualClock();
+  const timeline = new Timeline(clock);
+  const recorder = createRecorder(clock, { onChange: (change) => timeline.recordLedgerChange(change) });
   const web = service('h:shop:80', ofContainer);
   // Compose adds an ID prefix to the name of a container that it replaces. The timeline must remove that prefix.
-  timeline.recordEngineEvent(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
-  timeline.recordEngineEvent(engineEvent('start', { name: 'shop', image: 'web:2' }));
-  timeline.recordEngineEvent(engineEvent('exec_start: true', { name: 'shop' }));
-  timeline.recordLocalEvent({ kind: 'registered', service: web }, () => web);
+  recorder.record(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
+  recorder.record(engineEvent('start', { name: 'shop', image: 'web:2' }));
+  recorder.record(engineEvent('exec_start: true', { name: 'shop' }));
+  timeline.recordLocalEvent({ kind: 'registered', service: web }, stateWith(web));
   timeline.recordLocalEvent(
     { kind: 'turned', check: check('critical', '503'), before: check('passing', '200') },
-    () => web,
+    stateWith(web),
   );
   const all = { since: 0, container: '' };
   expect(timeline.read(all).map(({ kind, container }) => [kind, container])).toEqual([
@@ -67,7 +73,7 @@ test.each<[string, Partial<NodeService>, readonly object[]]>([
     random: new SeededRandom(1),
     options: { checkUpdateIntervalMs: 0, discardCheckOutput: false },
     onDirty: () => undefined,
-    onEvent: (event) => timeline.recordLocalEvent(event, () => undefined),
+    onEvent: (event) => timeline.recordLocalEvent(event, noState),
   });
   state.setService({ service: service('web-1'), token: '', origin: 'api' });
   state.setService({ service: { ...service('web-1'), ...change }, token: '', origin: 'api' });
@@ -80,7 +86,7 @@ test('the timeline keeps the last 2,000 events and counts all events', { tags: '
   const before = timeline.index;
   for (let id = 1; id <= 2_500; id++) {
     await clock.advance(1);
-    timeline.recordLocalEvent({ kind: 'registered', service: service(`s${id}`) }, () => undefined);
+    timeline.recordLocalEvent({ kind: 'registered', service: service(`s${id}`) }, noState);
   }
   const kept = timeline.read({ since: 0, container: '' });
   expect([kept.length, kept[0]!.serviceId, kept.at(-1)!.serviceId]).toEqual([2_000, 's501', 's2500']);
@@ -91,8 +97,11 @@ test('the timeline keeps the last 2,000 events and counts all events', { tags: '
 test('a registration says whether the service has a check', () => {
   const timeline = new Timeline(new VirtualClock());
   for (const id of ['plain', 'h:shop:80'])
-    timeline.recordLocalEvent({ kind: 'registered', service: service(id) }, () => undefined);
-  timeline.recordLocalEvent({ kind: 'check-set', check: check('critical', ''), before: undefined }, () => undefined);
+    timeline.recordLocalEvent({ kind: 'registered', service: service(id) }, noState);
+  timeline.recordLocalEvent(
+    { kind: 'check-set', check: { ...check('critical', ''), hasResult: false }, before: undefined },
+    noState,
+  );
   expect(timeline.read({ since: 0, container: '', withChecks: true }).map(({ hasCheck }) => hasCheck)).toEqual([
     false,
     true,
@@ -102,7 +111,7 @@ test('a registration says whether the service has a check', () => {
 test('the timeline wakes a waiter on the next event', async () => {
   const timeline = new Timeline(new VirtualClock());
   const changed = timeline.changed(timeline.index, new AbortController().signal);
-  timeline.recordLocalEvent({ kind: 'gone', service: service('s') }, () => undefined);
+  timeline.recordLocalEvent({ kind: 'gone', service: service('s') }, noState);
   await changed;
   await expect(timeline.changed(timeline.index, AbortSignal.abort(new Error('left')))).rejects.toThrow('left');
 });
@@ -111,9 +120,8 @@ test('added and removed checks do not displace the other events', () => {
   const timeline = new Timeline({ wallMs: () => 1 } as never);
   const service = { ID: 'web', Service: 'web' } as never;
   const check = { CheckID: 'job', Name: 'job', ServiceID: '', ServiceName: '', Status: 'passing', Output: '' } as never;
-  timeline.recordLocalEvent({ kind: 'registered', service }, () => undefined);
-  for (let count = 0; count < 2_500; count++)
-    timeline.recordLocalEvent({ kind: 'check-removed', check }, () => undefined);
+  timeline.recordLocalEvent({ kind: 'registered', service }, noState);
+  for (let count = 0; count < 2_500; count++) timeline.recordLocalEvent({ kind: 'check-removed', check }, noState);
   expect(timeline.read({ since: 0, container: '' })).toMatchObject([{ kind: 'registered' }]);
   const indexes = timeline.read({ since: 0, container: '', withChecks: true }).map(({ index }) => index);
   expect([indexes.length, indexes[0], indexes[1], indexes.at(-1)]).toEqual([1_001, 1, 1_502, 2_501]);
@@ -129,8 +137,8 @@ test.each([
       const text = `${count}${start.repeat(20)}`;
       const failed = { ...check('critical', text), Name: text.slice(0, nameLength) };
       const before = check('passing', text.slice(1, 500));
-      timeline.recordLocalEvent({ kind: 'turned', check: failed, before }, () => undefined);
-      timeline.recordLocalEvent({ kind: 'check-set', check: failed, before }, () => undefined);
+      timeline.recordLocalEvent({ kind: 'turned', check: failed, before }, noState);
+      timeline.recordLocalEvent({ kind: 'check-set', check: failed, before }, noState);
     }
   });
   expect(retained).toBeLessThan(8 * 1024 * 1024);
@@ -141,6 +149,6 @@ test('the timeline keeps 2,000 events with the longest outputs in ASCII', () => 
   const timeline = new Timeline(new VirtualClock());
   const [before, failed] = [check('passing', 'a'.repeat(4_096)), check('critical', 'b'.repeat(4_096))];
   for (let count = 0; count < 2_001; count++)
-    timeline.recordLocalEvent({ kind: 'turned', check: failed, before }, () => undefined);
+    timeline.recordLocalEvent({ kind: 'turned', check: failed, before }, noState);
   expect(timeline.read({ since: 0, container: '' })).toHaveLength(2_000);
 });

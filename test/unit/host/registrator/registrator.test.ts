@@ -9,7 +9,7 @@ import {
   parseDeregisterMode,
 } from '../../../../src/host/registrator/index.ts';
 import { isFailure } from '../../../../src/host/registrator/reconcile/container-lifecycle.ts';
-import { signalNumber } from '../../../../src/host/registrator/engine/stop-signals.ts';
+import { signalNumber } from '../../../../src/host/containers/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
 import { silentLogger } from '../../../helpers/components/registrator.ts';

@@ -3,14 +3,14 @@ import { expect, test } from 'vitest';
 import { Timeline } from '../../../../src/agent/local/timeline.ts';
 import { lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
 import { lastServiceChanges, stateOfEvent } from '../../../../src/views/index.ts';
-import { agentOnHost } from '../../../helpers/components/agent-on-host.ts';
+import { type AgentOnHost, agentOnHost } from '../../../helpers/components/agent-on-host.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 
 const alias = { labels: { SERVICE_NAME: 'web', SERVICE_ALIAS: 'other' } };
 const twoPorts = { published: { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] } };
 
 async function opensAfter(seconds: number, spec: Partial<FakeContainerSpec>) {
-  const host = await agentOnHost({}, undefined, (event) => timeline.recordLocalEvent(event, () => undefined));
+  const host: AgentOnHost = await agentOnHost({}, undefined, (event) => timeline.recordLocalEvent(event, host.state));
   const timeline = new Timeline(host.clock);
   const id = host.run(8080, spec);
   host.listeners.set(id, []);
@@ -22,7 +22,7 @@ async function opensAfter(seconds: number, spec: Partial<FakeContainerSpec>) {
   const checks = [...host.state.checks.values()].map(({ check }) => check);
   const lanes = lanesOf(events, checks).map(({ segments }) => [...new Set(segments.map(({ state }) => state))].join());
   const hasFailure = events.some((event) => stateOfEvent(event, new Map()) === 'critical');
-  return { lanes, hasFailure, openedMs, changes: lastServiceChanges(events, checks) };
+  return { lanes, hasFailure, openedMs, changes: lastServiceChanges(events) };
 }
 
 test.each<[string, number, Partial<FakeContainerSpec>, string[], boolean]>([

@@ -5,7 +5,7 @@ import type { HealthCheck, TimelineEvent } from '../../../../src/base/model/inde
 import { flapChangesMin, flappingServices, flapWindowMs } from '../../../../src/ui/pages/host/host-items.ts';
 import { lanesInRange, lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
 import { clampRange, fitRange, hourMs, ticksOf, zoomRange } from '../../../../src/ui/pages/timeline/time-range.ts';
-import { stateOfEvent, stopPeriodsOf, withExitCauses, withoutRepetitions } from '../../../../src/views/index.ts';
+import { stateOfEvent, stopPeriodsOf, withoutRepetitions } from '../../../../src/views/index.ts';
 
 function event(at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent {
   return { index: at, at, kind, container: 'shop-1', service: 'shop', serviceId: 'id', ...more };
@@ -129,17 +129,14 @@ test.each<[string, readonly TimelineEvent[], Partial<TimelineEvent>, isFailure: 
   ['the end of a job', [], { cause: 'finished', exitCode: 0 }, false],
   ['a crash', [], { cause: 'crashed', exitCode: 1 }, true],
   ['a crash after a reload', [ofContainer(10_000, 'stopping', { isReload: true })], { cause: 'crashed' }, true],
-  ['a stop without a recorded cause', [ofContainer(10_000, 'stopping')], { exitCode: 137 }, false],
-  ['the end of a job without a recorded cause', [], { exitCode: 0 }, false],
-  ['a crash without a recorded cause', [], { exitCode: 1 }, true],
 ])('a check that fails at %s is drawn accordingly', (_, signals, exit, isFailure) => {
-  const events = withExitCauses([
+  const events = [
     event(1, 'registered'),
     ...signals,
     checkChangeEvent(11_000, 'a', 'passing', 'critical'),
     ofContainer(12_000, 'ended', exit),
     event(13_000, 'gone'),
-  ]);
+  ];
   const [lane] = lanesInRange(lanesOf(events, []), { from: 0, to: 20_000 });
   expect([lane!.worst === 'critical', lane!.crashes.length === 1]).toEqual([isFailure, isFailure]);
   const stops = stopPeriodsOf(events);

@@ -11,7 +11,7 @@ import {
   sleep,
 } from '../../../../base/interfaces/index.ts';
 import { Backoff, BoundedMap } from '../../../../base/lib/index.ts';
-import { isStopSignal, signalNumber, stopSignalOf } from '../../../../host/registrator/index.ts';
+import { isStopSignal, signalNumber, stopSignalOf } from '../../../../host/containers/index.ts';
 
 /** The number of containers whose signals are kept. Each entry ends with its container's run. */
 const containersMax = 4_096;

@@ -1,88 +1,68 @@
+// Tests why the ledger says that a container has exited, and which exits it lists.
 import { expect, test } from 'vitest';
-import { ContainerExits } from '../../../../src/agent/deployed/container-exits.ts';
+import { createRecorder } from '../../../helpers/components/container-recorder.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+import { PlayedHost, type Setup } from './played-host.ts';
 
-/** The containers have the stop signal SIGQUIT, as nginx does. */
-const containersWith = (services: readonly string[]) => ({
-  servicesOf: () => services,
-  stopSignalOf: () => 3,
-  labelNamespace: 'portolan',
-});
-
-/** Plays steps such as `kill 15`, `die 137` or `wait 5000` for one container, and returns its listed exits. */
-async function play(script: string, { services = ['orders'], labels = {} } = {}) {
-  const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, containersWith(services));
-  for (const step of script.split(', ')) {
-    const [Action = '', value = ''] = step.split(' ');
-    const Attributes = { ...labels, name: 'orders-1', image: 'orders:2', signal: value, exitCode: value };
-    const Actor = { ID: (value === 'replacement' ? 'b' : 'a').repeat(64), Attributes };
-    if (Action === 'wait') await clock.advance(Number(value));
-    else exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
-  }
-  return exits.current;
-}
+const play = async (history: string, setup?: Setup) => (await PlayedHost.play(history, setup)).exits;
 
 test.each([
   ['a crash', 'die 1', 'crashed'],
   ['a crash after a reload signal', 'kill 1, die 1', 'crashed'],
   ['a crash after the terminal was resized', 'kill 28, die 1', 'crashed'],
-  ['a crash long after an ignored stop signal', 'kill 15, wait 600000, die 1', 'crashed'],
-  ['a crash long after a child process ran out of memory', 'oom, wait 60000, die 1', 'crashed'],
+  ['a crash long after an ignored stop signal', 'kill 15, wait 600, die 1', 'crashed'],
+  ['a crash long after a child process ran out of memory', 'oom, wait 60, die 1', 'crashed'],
   ['a crash with --rm', 'die 1, destroy', 'crashed'],
   ['an out-of-memory kill', 'oom, die 137', 'out-of-memory'],
   ['an out-of-memory kill that is reported late', 'die 137, oom', 'out-of-memory'],
-  ['docker kill', 'kill 9, die 137, wait 3000', 'killed'],
+  ['docker kill', 'kill 9, die 137, wait 3', 'killed'],
   ['a program that ends', 'die 0', 'finished'],
   ['Ctrl-C in a terminal', 'die 130, destroy', 'stopped'],
   ['kill on the host', 'die 143', 'stopped'],
   ['a segmentation fault', 'die 139', 'crashed'],
   ['docker stop', 'kill 15, die 143', 'stopped'],
-  ['docker stop after its timeout', 'kill 3, wait 10000, kill 9, die 137', 'stopped'],
+  ['docker stop after its timeout', 'kill 3, wait 10, kill 9, die 137', 'stopped'],
   ['docker rm -f', 'kill 9, die 137, destroy', 'stopped'],
-  ['the removal of a crashed container', 'die 1, wait 5000, destroy', 'stopped'],
+  ['the removal of a crashed container', 'die 1, wait 5, destroy', 'stopped'],
   ['the removal of a container in a restart loop', 'die 1, start, die 1, destroy', 'stopped'],
   ['docker stop in a restart loop', 'die 1, stop', 'stopped'],
-  ['docker stop just as the program crashes', 'die 3, start, kill 9, stop, die 3, wait 3000', 'stopped'],
+  ['docker stop just as the program crashes', 'die 3, start, kill 9, stop, die 3, wait 3', 'stopped'],
   ['docker stop that sends no signal', 'start, stop, die 3', 'stopped'],
   ['a crash after docker restart', 'start, kill 15, stop, die 143, start, die 1', 'crashed'],
 ])('%s (%s) has the cause %s', async (_, script, cause) => {
-  expect(await play(script)).toMatchObject([{ container: 'orders-1', services: ['orders'], cause }]);
+  expect(await play(script)).toMatchObject([{ container: 'a', services: ['orders'], cause }]);
 });
 
 test('a killed container is not listed while it may be part of docker rm -f', async () => {
-  expect(await play('kill 9, die 137, wait 1000')).toEqual([]);
+  expect(await play('kill 9, die 137, wait 1')).toEqual([]);
 });
 
-test.each(['start', 'start replacement'])('"%s" ends the failure, and the exit expires an hour later', async (step) => {
+test.each(['start', "as a', start"])('"%s" ends the failure, and the exit expires an hour later', async (step) => {
   expect(await play(`die 1, ${step}`)).toMatchObject([{ exitCode: 1, hasRestarted: true }]);
-  expect(await play(`die 1, ${step}, wait 3601000`)).toEqual([]);
+  expect(await play(`die 1, ${step}, wait 3601`)).toEqual([]);
 });
 
 test.each([
   ['die 1', undefined],
   ['die 1, start, oom, die 137, start, die 143, start', 3],
-  ['die 1, start, wait 1900000, die 1, start, wait 1900000, die 1, start', 2],
+  ['die 1, start, wait 1900, die 1, start, wait 1900, die 1, start', 2],
   ['die 1, start, die 1, start, kill 15, die 143, start', undefined],
   ['die 1, start, die 1, stop', undefined],
-  ['die 1, start, die 1, start replacement', undefined],
+  ["die 1, start, die 1, as a', start", undefined],
   ['die 0, start, die 0, start', undefined],
 ])('after "%s", the number of repeated crashes is %s', async (script, crashes) => {
   expect((await play(script)).map((exit) => exit.crashes)).toEqual([crashes]);
 });
 
 test.each([
-  ['tasks that replace each other', 'start a, die a, start b, die b, start c, die c', [undefined, undefined, 3]],
-  ['replicas that crash together', 'start a, start b, start c, die a, die b, die c', [undefined, undefined, undefined]],
+  ['tasks that replace each other', 'start, die 1, as b, start, die 1, as c, start, die 1', [undefined, undefined, 3]],
+  [
+    'replicas that crash together',
+    'start, as b, start, as c, start, die 1, as b, die 1, as a, die 1',
+    [undefined, undefined, undefined],
+  ],
 ])('the crashes of %s (%s) are counted as %j', async (_, script, counts) => {
-  const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, containersWith(['orders']));
-  for (const [Action = '', name = ''] of script.split(', ').map((step) => step.split(' '))) {
-    const Actor = { ID: name.repeat(64), Attributes: { name, image: 'orders:2', exitCode: '1' } };
-    exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
-    await clock.advance(1_000);
-  }
-  expect(exits.current.map(({ crashes }) => crashes)).toEqual(counts);
+  expect((await play(script)).map(({ crashes }) => crashes)).toEqual(counts);
 });
 
 const compose = (project: string, service: string) => ({
@@ -113,23 +93,15 @@ test.each([
   ['the same Swarm service', 3, swarm('web'), swarm('web')],
   ['a container without labels', 3, {}, compose('n', 'web')],
 ])('after a crash of %s, two crashes are reported as %i, with the same verdict', async (_, count, first, second) => {
-  const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, containersWith(['orders']));
-  for (const [name, labels] of [
-    ['a', first],
-    ['b', second],
-    ['b', second],
-  ] as const) {
-    const Actor = { ID: name.repeat(64), Attributes: { ...labels, name, image: 'orders:2', exitCode: '1' } };
-    for (const Action of ['start', 'die']) exits.record({ Type: 'container', Action, Actor, time: 0, timeNano: '0' });
-    await clock.advance(1_000);
-  }
-  expect(exits.current.at(-1)!.crashes).toBe(count);
-  expect(exits.historyOf('b'.repeat(12)).keepsCrashing).toBe(true);
+  const host = await PlayedHost.play('start, die 1, as b, start, die 1, start, die 1', {
+    labelsOf: { a: first, b: second },
+  });
+  expect([host.exits.at(-1)!.crashes, host.lastExit!.restartLoop?.exits]).toEqual([count, 3]);
+  expect((await host.play('start')).verdict.fault).toBe('restart-loop');
 });
 
 test('a crashed container stays listed while it exists', async () => {
-  expect(await play('die 1, wait 86400000')).toMatchObject([{ hasRestarted: false, isRemoved: false }]);
+  expect(await play('die 1, wait 86400')).toMatchObject([{ hasRestarted: false, isRemoved: false }]);
 });
 
 test('a container that exits before it is registered is listed only if a label names its service', async () => {
@@ -141,9 +113,10 @@ test('a container that exits before it is registered is listed only if a label n
 });
 
 test('a crash is listed even if the services were deregistered after the container had left its network', () => {
-  const services = ['orders'];
-  const exits = new ContainerExits(new VirtualClock(), { ...containersWith([]), servicesOf: () => [...services] });
   const [container, times] = ['a'.repeat(64), { time: 0, timeNano: '0' }];
+  const Meta = { 'portolan-engine': 'E', 'portolan-container': container, 'portolan-port': '80/tcp' };
+  const services = [{ Service: 'orders', Meta }];
+  const exits = createRecorder(new VirtualClock(), { services: () => services });
   for (const ID of ['front', 'back']) {
     exits.record({ Type: 'network', Action: 'disconnect', Actor: { ID, Attributes: { container } }, ...times });
     services.length = 0;
@@ -154,7 +127,7 @@ test('a crash is listed even if the services were deregistered after the contain
 
 test('kills for lack of memory are counted for an hour, and until the container exits', async () => {
   const clock = new VirtualClock();
-  const exits = new ContainerExits(clock, containersWith([]));
+  const exits = createRecorder(clock);
   const record = (Action: string): void =>
     exits.record({ Type: 'container', Action, Actor: { ID: 'a'.repeat(64), Attributes: {} }, time: 0, timeNano: '0' });
   const kills = () => exits.historyOf('a'.repeat(12)).memoryKills;
@@ -167,4 +140,10 @@ test('kills for lack of memory are counted for an hour, and until the container 
   expect(kills()?.count).toBe(1);
   record('die');
   expect(kills()).toBeUndefined();
+});
+
+test('orderly exits do not displace a crash from the list', async () => {
+  const jobs = Array.from({ length: 120 }, (_, number) => `as job${number}x, start, die 0`);
+  const exits = await play(['start, die 1', ...jobs].join(', '));
+  expect([exits.length, exits[0]!.container, exits.at(-1)!.container]).toEqual([100, 'a', 'job119x']);
 });

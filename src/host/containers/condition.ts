@@ -2,41 +2,25 @@
 import {
   awaitsResult,
   type ContainerVerdict,
-  type DeployedContainer,
   type DeployedFault,
   isDeliberate,
   portWaitOf,
-  stateNoteKindOf,
 } from '../../base/lib/index.ts';
-import type { HealthCheck } from '../../base/model/index.ts';
 import {
-  type ContainerExplanation,
-  endedRunOf,
-  isCompletedBatch,
-  isFailedStart,
-  isStateCheckId,
-  stableRunMs,
-} from '../../host/registrator/index.ts';
-import {
-  containerStateOf,
+  type DetailedCheck,
   hasFailed,
   isStarting,
   serviceMaintenanceIn,
   withoutUnusedPorts,
-} from '../../views/index.ts';
-import type { ExitHistory } from './container-exits.ts';
-import { type Ending, settlingMs } from './endings.ts';
+} from '../../base/model/index.ts';
+import type { Inspection } from './inputs.ts';
+import { type RunHistory, settlingMs } from './ledger.ts';
+import { type Ending, endedRunOf, isCompletedBatch, isFailedStart, stableRunMs } from './runs.ts';
 
-/** How long a new container may fail its checks or restart while its deployment waits for it, in ms. */
-const startupMs = 120_000;
-
-export type DeployedExplanation = ContainerExplanation &
-  Required<Pick<ContainerExplanation, 'compose' | 'deployment' | 'verdict'>>;
-
-interface Observation extends ExitHistory {
-  readonly container: ContainerExplanation;
-  /** The checks of all its services. */
-  readonly checks: readonly HealthCheck[];
+interface Observation extends RunHistory {
+  readonly container: Inspection;
+  /** The checks of all its services, without those that report its state. */
+  readonly checks: readonly DetailedCheck[];
   /** Undefined unless the container has exited. */
   readonly ending: Ending | undefined;
   readonly isAtProcessLimit: boolean;
@@ -132,50 +116,38 @@ function faultOf(observation: Observation, status: string, restart: Restart | un
   if (status === 'created') return 'not-started';
   if (status === 'paused') return 'paused';
   if (status !== 'running' || run?.health === 'starting' || serviceMaintenanceIn(checks)) return undefined;
-  if (hasStateNote(checks, 'stopping')) return 'stopped';
-  if (hasStateNote(checks, 'restartLoop')) return 'restart-loop';
+  if (container.reportedState === 'stopping') return 'stopped';
+  if (container.reportedState === 'restart-loop') return 'restart-loop';
   if (observation.isAtProcessLimit) return 'process-limit';
   if (checks.some(hasFailed) && !isOpeningPort(checks)) return 'check-failing';
   return run?.health === 'unhealthy' ? 'unhealthy' : undefined;
 }
 
 /** Nothing says that a container that was not deployed should run, so only an unintended state counts. */
-function isReported(fault: DeployedFault, { deployment, skipped }: ContainerExplanation): boolean {
+function isReported(fault: DeployedFault, { deployment, skipped }: Inspection): boolean {
   if (deployment !== undefined) return true;
   return fault === 'start-failed' ? skipped.some(({ meant }) => !meant) : !isDeliberate(fault);
 }
 
-const hasStateNote = (checks: readonly HealthCheck[], kind: 'stopping' | 'restartLoop'): boolean =>
-  checks.some(
-    ({ CheckID, ServiceID, Output }) => isStateCheckId(CheckID, ServiceID) && stateNoteKindOf(Output) === kind,
-  );
-
-const isOpeningPort = (checks: readonly HealthCheck[]): boolean =>
+const isOpeningPort = (checks: readonly DetailedCheck[]): boolean =>
   checks.some((check) => portWaitOf(check) === 'starting') && isStarting(checks);
 
-export function deployedRecordOf(container: DeployedExplanation): DeployedContainer {
-  const { id, name, image, compose, deployment, services, verdict } = container;
-  const { imageId, startedMs, exitedMs, exitCode, restarts } = deployment;
-  const { state, fault } = verdict;
-  const registeredAs = [...new Set(services.map((service) => service.name))];
-  return {
-    id,
-    name,
-    ...compose,
-    image,
-    imageId,
-    state,
-    startedMs,
-    exitedMs,
-    exitCode,
-    restarts,
-    registeredAs,
-    ...(fault && { fault }),
-  };
+interface StateFacts {
+  readonly status: string;
+  readonly exitCode: number;
+  readonly isJob: boolean;
+  readonly health: string | undefined;
+  readonly isInMaintenance: boolean;
+  readonly isDrained: boolean;
+  readonly isServing: boolean;
 }
 
-/** Returns whether a deployment in progress would explain the container's state. It does not excuse an older failure. */
-export function mayBeReleasing({ fault, state }: DeployedContainer, createdMs: number, nowMs: number): boolean {
-  if (fault === undefined) return state === 'starting' || state === 'drained';
-  return isDeliberate(fault) || nowMs - createdMs < startupMs;
+/** Returns the state that `portolan app ps` prints. */
+export function containerStateOf(facts: StateFacts): string {
+  const { status, exitCode, isJob, health } = facts;
+  if (status !== 'running') return isJob && status === 'exited' && exitCode === 0 ? 'completed' : status;
+  if (facts.isInMaintenance) return 'maintenance';
+  if (facts.isDrained) return 'drained';
+  if (health === 'starting') return health;
+  return facts.isServing ? (health ?? status) : 'unhealthy';
 }

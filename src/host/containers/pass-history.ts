@@ -1,8 +1,8 @@
 /** Remembers which containers have ever passed, so that a repeated deployment does not accept one that it has rejected. */
 import { type ContainerVerdict, portWaitOf } from '../../base/lib/index.ts';
-import type { HealthCheck } from '../../base/model/index.ts';
-import { type ContainerExplanation, stableRunMs } from '../../host/registrator/index.ts';
-import { withoutUnusedPorts } from '../../views/index.ts';
+import { type HealthCheck, maintenanceOf, withoutUnusedPorts } from '../../base/model/index.ts';
+import type { Inspection } from './inputs.ts';
+import { stableRunMs } from './runs.ts';
 
 interface Passes {
   /** Each of these two is undefined until the container has been seen with such a check. */
@@ -46,20 +46,22 @@ export class PassHistory {
     passes.hasWorked ||= nowMs - passes.workingSinceMs >= stableRunMs;
   }
 
-  /** @param checks The checks of its services, without those for maintenance and for the container's state. */
-  record({ id, state, deployment }: ContainerExplanation, checks: readonly HealthCheck[]): void {
+  /** @param checks The checks of its services, without those that report its state. */
+  record({ id, state, deployment }: Inspection, checks: readonly HealthCheck[]): void {
     // Only deployed containers are assessed regularly, so the pass of another one could be missed.
     if (state !== 'running' || deployment === undefined || deployment.createdMs < this.#sinceMs) return;
     const passes = this.#passes.get(id) ?? {};
     // The wait for a port disappears instead of passing, and an alias check only repeats the others.
-    const tests = withoutUnusedPorts(checks).filter((it) => portWaitOf(it) === undefined && it.Type !== 'alias');
+    const tests = withoutUnusedPorts(checks).filter(
+      (it) => portWaitOf(it) === undefined && it.Type !== 'alias' && maintenanceOf(it) === undefined,
+    );
     if (tests.length > 0) passes.checks ||= tests.every(({ Status }) => Status === 'passing');
     if (deployment.health !== undefined) passes.healthcheck ||= deployment.health === 'healthy';
     this.#passes.set(id, passes);
   }
 
   /** Forgets all other containers. */
-  retain(containers: readonly ContainerExplanation[]): void {
+  retain(containers: readonly Inspection[]): void {
     const ids = new Set(containers.map(({ id }) => id));
     for (const id of this.#passes.keys()) if (!ids.has(id)) this.#passes.delete(id);
   }

@@ -1,0 +1,239 @@
+/** Connects the ledger to the engine's events, the clock, the data directory and the timeline. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock, EngineEvent, FileStore, Logger, Timer } from '../../base/interfaces/index.ts';
+import {
+  ChangeIndex,
+  deployedNameOf,
+  type Indexed,
+  isProbeContainerName,
+  nsPerMs,
+  StateFile,
+} from '../../base/lib/index.ts';
+import type { ContainerExit, NodeService } from '../../base/model/index.ts';
+import {
+  decodeStoredRuns,
+  type Ending,
+  type Inspection,
+  type Instant,
+  Ledger,
+  type LedgerChange,
+  type LedgerEvent,
+  requestOfSignal,
+  type RunFacts,
+  type RunHistory,
+  type StoredRuns,
+} from '../../host/containers/index.ts';
+import {
+  areFilesOfDeployment,
+  composeLabels,
+  isDeployed,
+  isExcluded,
+  ownershipOf,
+  type Registrator,
+  requestedNames,
+  shortId,
+  workloadOf,
+} from '../../host/registrator/index.ts';
+
+/** The maximum number of stopped containers that one update inspects for a missed crash. */
+const inspectionsMax = 20;
+/** The delay before new services are stored, in ms. */
+const storeDelayMs = 200;
+
+interface RecorderOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly files: FileStore | undefined;
+  readonly labelNamespace: string;
+  readonly registrators: () => readonly Pick<Registrator, 'trackedContainers' | 'explain' | 'excludes'>[];
+  readonly services: () => Iterable<Pick<NodeService, 'Service' | 'Meta'>>;
+  readonly onChange?: (change: LedgerChange) => void;
+}
+
+/** Podman calls two of the events `died` and `remove`. */
+const kinds: ReadonlyMap<string, LedgerEvent['kind']> = new Map([
+  ['start', 'started'],
+  ['kill', 'signalled'],
+  ['die', 'exited'],
+  ['died', 'exited'],
+  ['oom', 'out-of-memory'],
+  ['stop', 'stopped'],
+  ['pause', 'paused'],
+  ['unpause', 'resumed'],
+  ['destroy', 'removed'],
+  ['remove', 'removed'],
+]);
+
+export class ContainerRecorder implements Indexed {
+  readonly #options: RecorderOptions;
+  readonly #ledger: Ledger;
+  readonly #file: StateFile<StoredRuns>;
+  readonly #changes = new ChangeIndex();
+  #loading: Promise<void> | undefined;
+  #isLoaded = false;
+  #needsFile = false;
+  #needsList = true;
+  #published: readonly ContainerExit[] = [];
+  #timer: Timer | undefined;
+  #storeTimer: Timer | undefined;
+
+  constructor(options: RecorderOptions) {
+    const { clock, files, logger } = options;
+    const consequence = 'stopped containers are judged by their exit codes';
+    this.#options = options;
+    this.#ledger = new Ledger(clock.wallMs());
+    this.#file = new StateFile({
+      files,
+      logger,
+      path: 'deployed-containers.json',
+      decode: decodeStoredRuns,
+      consequence,
+    });
+  }
+
+  get index(): number {
+    return this.#changes.index;
+  }
+
+  changed(index: number, signal: AbortSignal): Promise<void> {
+    return this.#changes.after(index, signal);
+  }
+
+  /** The last exits of the containers that are deployed or had services, oldest first. */
+  get current(): readonly ContainerExit[] {
+    return this.#published;
+  }
+
+  /** Whether containers may have exited unnoticed, so that {@link observeAll} must be called. */
+  get needsList(): boolean {
+    return this.#needsList;
+  }
+
+  engineConnected(): void {
+    this.#needsList = true;
+  }
+
+  /** @param id The container's short ID. */
+  historyOf(id: string): RunHistory {
+    return this.#ledger.historyOf(id, this.#now());
+  }
+
+  endingOf(container: Inspection): Ending | undefined {
+    return this.#ledger.endingOf(container);
+  }
+
+  /** The first call must precede the registrator's start, because the restored services show which containers were running. */
+  load(): Promise<void> {
+    if (this.#loading === undefined) this.#recordServices(() => true);
+    return (this.#loading ??= this.#file.read().then(({ value }) => {
+      this.#ledger.restore(value ?? {});
+      this.#needsFile = value !== undefined;
+      this.#isLoaded = true;
+    }));
+  }
+
+  /** It must be called before the registrator reacts, while the services are still registered. */
+  record(event: EngineEvent): void {
+    const { Type: type, Action: action, Actor: actor } = event;
+    // An exiting container leaves its networks first, so the registrator can remove its services before the exit's event.
+    if (type === 'network' && action === 'disconnect')
+      this.#recordServices((id) => id === actor.Attributes['container']);
+    const kind = type === 'container' ? kinds.get(action) : undefined;
+    if (kind === undefined || isProbeContainerName(actor.Attributes['name'] ?? '')) return;
+    if (kind === 'exited') this.#recordServices((id) => id === actor.ID);
+    this.#publish(this.#ledger.record(this.#ledgerEventOf(kind, event), this.#now()));
+    if (kind === 'out-of-memory') this.#changes.increment();
+  }
+
+  /** Must be called when services are registered, so that a later process expects their containers to run. */
+  servicesChanged(): void {
+    // The registrations of a burst share one pass and one write.
+    this.#storeTimer ??= this.#options.clock.after(storeDelayMs, () => {
+      this.#storeTimer = undefined;
+      this.#recordServices(() => true);
+      this.#publish([]);
+    });
+  }
+
+  /**
+   * Records the exits that no event has reported.
+   * @param containers All containers of the host.
+   */
+  async observeAll(containers: readonly Inspection[]): Promise<void> {
+    await this.load();
+    this.#publish(this.#ledger.observe(containers, this.#now()));
+    const missed = (): readonly Inspection[] => containers.filter((each) => this.#ledger.mayHaveCrashed(each));
+    for (const { id } of missed().slice(0, inspectionsMax)) {
+      for (const registrator of this.#options.registrators()) {
+        try {
+          const [container] = (await registrator.explain(id)).containers;
+          const isIgnored = await registrator.excludes(id);
+          if (container !== undefined) this.#publish(this.#ledger.recover(container, this.#now(), isIgnored));
+        } catch (error) {
+          this.#options.logger.debug('Cannot inspect a stopped container', { container: id, error });
+        }
+      }
+    }
+    this.#needsList = missed().length > 0;
+  }
+
+  #now(): Instant {
+    const { clock } = this.#options;
+    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+  }
+
+  #recordServices(matches: (containerId: string) => boolean): void {
+    const names = new Map<string, string[]>();
+    for (const { Service: name, Meta: meta } of this.#options.services()) {
+      const id = ownershipOf({ meta: meta ?? {} })?.container;
+      if (id !== undefined && matches(id)) names.getOrInsert(shortId(id), []).push(name);
+    }
+    for (const [id, own] of names) this.#ledger.recordServices(id, own);
+  }
+
+  #publish(changes: readonly LedgerChange[]): void {
+    const { clock, onChange } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const change of changes) onChange?.(change);
+    const before = this.#published;
+    this.#published = this.#ledger.exits(nowMs);
+    if (!isDeepStrictEqual(before, this.#published)) this.#changes.increment();
+    this.#timer?.cancel();
+    const delayMs = this.#ledger.nextChangeMs(nowMs) - nowMs;
+    if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => this.#publish([]));
+    // A host on which no container has had a service gets no file.
+    this.#needsFile ||= Object.keys(this.#ledger.storedRuns(nowMs)).length > 1;
+    if (this.#isLoaded && this.#needsFile) void this.#file.tryWrite(() => this.#ledger.storedRuns(clock.monotonicMs()));
+  }
+
+  /** The attributes of an event include the container's labels. */
+  #ledgerEventOf(kind: LedgerEvent['kind'], { Actor: { ID, Attributes: labels }, timeNano }: EngineEvent): LedgerEvent {
+    const id = shortId(ID);
+    const { name = id, image = '', signal = '', exitCode: code = labels['containerExitCode'] ?? '' } = labels;
+    const common = { id, name, image, workload: workloadOf(labels), engineMs: Number(timeNano) / nsPerMs };
+    if (kind === 'signalled') return { ...common, kind, request: requestOfSignal(signal, this.#runOf(id)?.stopSignal) };
+    if (kind !== 'exited') return { ...common, kind };
+    return {
+      ...common,
+      kind,
+      exitCode: Number.parseInt(code, 10) || 0,
+      labelledServices: this.#labelledServices(labels),
+      restartsAlways: this.#runOf(id)?.restartsAlways ?? false,
+      mayRemoveItself: !areFilesOfDeployment(labels[composeLabels.configFiles]),
+    };
+  }
+
+  #runOf(id: string): RunFacts | undefined {
+    const tracked = this.#options.registrators().flatMap((registrator) => registrator.trackedContainers());
+    return tracked.find((container) => container.id === id)?.run;
+  }
+
+  /** A one-off job has the labels of a service too, but is excluded. */
+  #labelledServices(labels: Readonly<Record<string, string>>): readonly string[] {
+    const names = requestedNames(labels);
+    if (names.length > 0 && !isExcluded({ Id: '', Config: { Labels: labels } }, this.#options.labelNamespace))
+      return names;
+    const { compose } = workloadOf(labels);
+    return compose !== undefined && isDeployed(labels) ? [deployedNameOf(compose)] : [];
+  }
+}

@@ -1,0 +1,20 @@
+export { assess, containerStateOf } from './condition.ts';
+export { History, type HistoryFilter } from './history.ts';
+export type { Inspection, LedgerEvent, ReportedState } from './inputs.ts';
+export { Ledger, type LedgerChange, type NewEvent, type RunHistory, settlingMs } from './ledger.ts';
+export { estimateStarts, trafficEndMs } from './loops.ts';
+export { PassHistory } from './pass-history.ts';
+export {
+  causeOfExit,
+  type Ending,
+  endedRunOf,
+  type Instant,
+  isCompletedBatch,
+  mayBeJob,
+  restartsAlways,
+  type RunFacts,
+  signalOfExit,
+  stableRunMs,
+} from './runs.ts';
+export { isStopSignal, requestOfSignal, signalMax, signalNumber, stopSignalOf } from './signals.ts';
+export { decodeStoredRuns, type StoredRuns } from './stored-runs.ts';

@@ -1,0 +1,149 @@
+// Tests what the ledger reports about the exits that happen while the agent is down or disconnected, or before it restarts.
+import { expect, test } from 'vitest';
+import { PlayedHost, type Setup } from './played-host.ts';
+
+const running = 'start, wait 60';
+const named = { labels: { SERVICE_NAME: 'orders' } };
+/** Another container has kept running, so Docker has not restarted. */
+const beside = 'as b, start, as a';
+
+/** Returns the fault, the causes of the listed exits that last, and those of the timeline's exits. */
+function answersOf({ verdict, exits, events }: PlayedHost): unknown[] {
+  const listed = exits.filter(({ hasRestarted }) => !hasRestarted).map(({ cause }) => cause);
+  return [verdict.fault, listed, events.flatMap(({ cause }) => cause ?? [])];
+}
+
+test.each<[string, history: string, fault: string | undefined, Setup?]>([
+  ['a crash before a restart of the agent', `${running}, die 3, agent down, agent up`, 'crashed'],
+  ['a crash before two restarts', `${running}, die 3, agent down, agent up, agent down, agent up`, 'crashed'],
+  ['docker kill before a restart', `${running}, kill 9, die 137, agent down, agent up`, 'killed'],
+  [
+    'docker stop with exit code 1 before a restart',
+    `${running}, kill 15, die 1, stop, agent down, agent up`,
+    undefined,
+  ],
+  ['a finished job before a restart', `${running}, die 0, agent down, agent up`, undefined],
+  ['a crash while the agent is down', `${running}, agent down, die 3, agent up`, 'crashed'],
+  ['a lack of memory while the agent is down', `${running}, agent down, oom, die 137, agent up`, 'out-of-memory'],
+  ['docker stop while the agent is down', `${running}, agent down, kill 15, die 143, agent up`, undefined],
+  ['docker stop with its timeout while the agent is down', `${running}, agent down, die 137, agent up`, undefined],
+  [
+    'docker stop of a container that Docker would restart',
+    `${running}, agent down, die 1, agent up`,
+    undefined,
+    { restartsAlways: true },
+  ],
+  ['a job that finishes while the agent is down', `${running}, agent down, die 0, agent up`, undefined],
+  ['a power cut', `${running}, agent down, die 255, agent up`, undefined],
+  ['exit code 255 without a power cut', `${beside}, ${running}, agent down, die 255, agent up`, 'crashed'],
+  [
+    'a stop, and then a start and a crash while the agent is down',
+    `${running}, kill 15, die 143, agent down, start, die 3, agent up`,
+    'crashed',
+  ],
+  [
+    'a crash, and then a start and a stop while the agent is down',
+    `${running}, die 3, agent down, start, die 143, agent up`,
+    undefined,
+  ],
+  ['a crash, and then a start while the agent is down', `${running}, die 3, agent down, start, agent up`, undefined],
+  [
+    'a crash of a worker while the agent is down',
+    `${running}, agent down, die 3, agent up`,
+    undefined,
+    { services: [] },
+  ],
+  [
+    'a named container that only ran while the agent was down',
+    `as b, ${running}, as a, agent down, start, die 3, agent up`,
+    'crashed',
+    named,
+  ],
+  [
+    'the same for an ignored container',
+    `as b, ${running}, as a, agent down, start, die 3, agent up`,
+    undefined,
+    { ...named, isIgnored: true },
+  ],
+  ['an old crash at a first installation', 'agent down, start, die 3, wait 60, agent up', undefined, named],
+  [
+    'the same after a restart',
+    'agent down, start, die 3, wait 60, agent up, as b, start, wait 1, as a, agent down, agent up',
+    undefined,
+    named,
+  ],
+  ['a crash while the agent is disconnected', `${running}, disconnect, die 3, wait 5, connect, list`, 'crashed'],
+  ['a crash whose event is replayed late', `${running}, disconnect, die 3, wait 5, list, replay, list`, 'crashed'],
+  ['a crash that is not yet overdue', `${running}, disconnect, die 3, wait 4, list`, undefined],
+  [
+    'a crash while an upgrade from 0.10.0 has stopped the agent',
+    `${running}, agent down, die 3, agent up`,
+    'crashed',
+    { stored: '{}' },
+  ],
+  [
+    'a crash, if the file is damaged',
+    `${running}, agent down, die 3, agent up`,
+    'crashed',
+    { stored: '{"ID":{"services":7,"ending":"x"}}' },
+  ],
+])('%s', async (_, history, fault, setup = {}) => {
+  const causes = fault === undefined ? [] : [fault];
+  expect(answersOf(await PlayedHost.play(history, setup))).toEqual([fault, causes, causes]);
+});
+
+test.each<[stored: string, exitCode: number, Setup['deployed'], fault: string | undefined]>([
+  ['{"ID":{"startedMs":START,"ending":"stopped"}}', 1, 'server', 'stopped'],
+  ['{"ID":{"startedMs":START,"ending":"killed"}}', 137, 'server', 'killed'],
+  ['{"ID":{"startedMs":START,"ending":"finished"}}', 0, 'server', 'exited'],
+  ['{"ID":{"startedMs":START,"ending":"finished"}}', 0, 'job', undefined],
+  ['{"ID":{"startedMs":1,"ending":"finished"}}', 0, 'job', 'interrupted'],
+  ['{"ID":{}}', 143, 'server', 'interrupted'],
+  ['{}', 0, 'job', undefined],
+  ['{}', 0, 'server', 'stopped'],
+  ['{}', 3, 'server', 'crashed'],
+])(
+  'with the file %s of 0.10.0, the exit code %i of a deployed %s has the fault %s',
+  async (stored, exitCode, deployed, fault) => {
+    const host = await PlayedHost.play(`agent down, start, wait 60, die ${exitCode}, agent up`, {
+      stored,
+      deployed: deployed!,
+    });
+    expect(host.verdict.fault).toBe(fault);
+  },
+);
+
+test('the file has the fields that 0.10.0 reads after a rollback', async () => {
+  const host = await PlayedHost.play('start, list, wait 60, kill 15, die 1, stop, wait 5, list', {
+    deployed: 'server',
+  });
+  const stored: unknown = JSON.parse(host.files.files.get('deployed-containers.json')!);
+  expect(stored).toMatchObject({ a00000000000: { startedMs: host.events[0]!.at, ending: 'stopped' } });
+});
+
+test('a missed crash has its true time, its services and one inspection', async () => {
+  const host = await PlayedHost.play(`${running}, agent down`);
+  const at = host.clock.wallMs();
+  await host.play('die 3, wait 600, agent up, list, list');
+  expect(host.exits).toMatchObject([{ container: 'a', image: 'orders:2', services: ['orders'], at, exitCode: 3 }]);
+  expect([host.events, host.inspections]).toMatchObject([[{ kind: 'ended', at, exitCode: 3, isRecovered: true }], 1]);
+});
+
+test('the replayed events of docker stop correct a crash that an inspection has reported', async () => {
+  const host = await PlayedHost.play(`${running}, disconnect, kill 15, die 1, stop, wait 5, list, replay`);
+  expect(answersOf(host)).toEqual([undefined, ['stopped'], ['stopped']]);
+});
+
+test.each([
+  ['start', [{ hasRestarted: true }]],
+  ['destroy', []],
+])('a missed "%s" ends the failure', async (step, exits) => {
+  const host = await PlayedHost.play(`${running}, die 3, disconnect, ${step}, wait 120, connect, list`);
+  expect(host.exits).toMatchObject(exits);
+});
+
+test('a crash with --rm stays listed for an hour, although the lists lack the container', async () => {
+  const host = await PlayedHost.play(`${running}, die 3, destroy, wait 3500, list`);
+  expect(host.exits).toMatchObject([{ cause: 'crashed', isRemoved: true }]);
+  expect((await host.play('wait 100')).exits).toEqual([]);
+});
