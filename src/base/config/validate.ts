@@ -1,6 +1,6 @@
 /** Validates the configuration as a whole, and warns about settings that are allowed but risky. */
 import { decodeGoBase64 } from '../codec/index.ts';
-import { hostPort, ipFamily, messageOf, portMax } from '../lib/index.ts';
+import { hostPort, ipFamily, isLoopback, messageOf, portMax } from '../lib/index.ts';
 import { isAnyAddress, metaProblem, nodeNameDnsProblem } from '../model/index.ts';
 import type { TemplateHost } from './address-templates.ts';
 import type { Config } from './config.ts';
@@ -213,7 +213,9 @@ export function warnAboutRisks(settings: Settings, config: NodeConfig, warn: War
   }
   const expect = settings.bootstrap_expect;
   if (settings.bootstrap) warn('bootstrap = true: do not enable unless necessary', 'bootstrap');
-  if (expect === 1) warn('BootstrapExpect is set to 1; this is the same as Bootstrap mode.', 'bootstrap_expect');
+  // A server on loopback cannot meet the servers of other hosts, so it is meant to be alone.
+  if (expect === 1 && !isLoopback(config.addresses.bind))
+    warn('BootstrapExpect is set to 1; this is the same as Bootstrap mode.', 'bootstrap_expect');
   if (expect > 1) warn(`bootstrap_expect > 0: expecting ${expect} servers`, 'bootstrap_expect');
   if (expect > 1 && expect % 2 === 0) {
     warn(

@@ -697,6 +697,12 @@ describe('the resulting config', () => {
     ]);
   });
 
+  test('a single server causes a warning only if other hosts can reach it', () => {
+    const flags = ['-data-dir=/d', '-server', '-bootstrap-expect=1'];
+    expect(load(flags).warnings).toEqual(['BootstrapExpect is set to 1; this is the same as Bootstrap mode.']);
+    expect(load([...flags, '-bind=127.0.0.1']).warnings).toEqual([]);
+  });
+
   test.each(['foo.example.com', 'under_score'])('a node name that is valid in DNS causes no warning: %s', (node) => {
     expect(load(['-dev', `-node=${node}`]).warnings).toEqual([]);
   });
