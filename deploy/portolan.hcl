@@ -3,15 +3,13 @@
 
 data_dir = "/var/lib/portolan"
 
-# The cluster members to join, as IP addresses, DNS names or a cloud auto-join query.
-retry_join = ["consul-1.example.com", "consul-2.example.com", "consul-3.example.com"]
-# retry_join = ["provider=aws tag_key=portolan tag_value=server"]
+# These three lines make the agent a single server, whose ports are closed to other hosts and to containers.
+# In a cluster, a secret replaces them (README.md).
+server           = true
+bootstrap_expect = 1
+bind_addr        = "127.0.0.1"
 
 # The registrator registers the published ports of every container as a service.
 registrator {
   enabled = true
 }
-
-# Uncomment these lines to run the agent as one of three servers:
-# server           = true
-# bootstrap_expect = 3
