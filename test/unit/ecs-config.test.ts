@@ -1,7 +1,7 @@
 // Runs ecs/user-data.sh between a user's own commands, and checks the settings with which ECS starts. A temporary folder
 // replaces /etc, and shell functions replace the programs of the instance. engine/ecs runs the setup on real Docker.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -12,9 +12,11 @@ const script = readFileSync(join(import.meta.dirname, '../../ecs/user-data.sh'),
 const programs = `
 curl() { echo stub; }
 docker() { [ "$1" != network ] || echo 172.17.0.1; }
-bash() { :; }
+bash() { [ ! -e old-cgroups ] || (. "$1"); }
+iptables() { [[ $* != *cgroup* ]] || { echo 'iptables: Invalid argument' >&2; return 1; }; }
+aws() { echo "AccessDenied: $*" >&2; return 254; }
 mount() { [[ $* != *subset* ]] || [ ! -e old-kernel ]; }
-sleep() { (set +eu; . ./later); rm later; }
+sleep() { [ ! -e later ] || (set +eu; . ./later; rm later); }
 systemctl() {
   case $* in
     list-jobs) [ ! -e later ] || echo '7 cloud-final.service start running' ;;
@@ -23,10 +25,12 @@ systemctl() {
 }`;
 /** This step of the setup does not use ecs.config, and needs root. */
 const withoutAgent = 'start_agent() { :; }';
+const withoutSecurity = 'export PORTOLAN_SECRET_PARAMETER=';
 
 const tcpPorts = '22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600';
 const defaults = {
   ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES: '["172.17.0.1/32"]',
+  ECS_AWSVPC_BLOCK_IMDS: 'true',
   ECS_ENABLE_CONTAINER_METADATA: 'true',
   ECS_ENABLE_SPOT_INSTANCE_DRAINING: 'true',
   ECS_ENABLE_TASK_IAM_ROLE: 'true',
@@ -47,23 +51,23 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 function run(commands: string): void {
   const env = { PATH: process.env['PATH'], config: 'etc/ecs/ecs.config' };
-  execFileSync('bash', ['-s'], { cwd: root, env, input: commands });
+  execFileSync('bash', ['-s'], { cwd: root, env, input: commands, stdio: 'pipe' });
 }
 
 /** Runs the setup as its unit does, and returns ecs.config as it was when ECS started. */
-function setUp(): string {
+function setUp(replacements = withoutAgent): string {
   const setup = readFileSync(join(root, 'etc/ecs/portolan-setup.sh'), 'utf8');
-  run(setup.replace(/.*set_up\n$/, (lastLine) => `${withoutAgent}\n${lastLine}`));
+  run(setup.replace(/.*set_up\n$/, (lastLine) => `${replacements}\n${lastLine}`));
   return readFileSync(join(root, 'at-start'), 'utf8');
 }
 
 /** The user's commands. Those in `later` run only after the setup has begun, as after a slow command. */
 type Commands = Partial<Record<'before' | 'after' | 'later', string>>;
 
-function boot({ before = '', after = '', later }: Commands): string {
+function boot({ before = '', after = '', later }: Commands, replacements?: string): string {
   run([programs, before, script.replaceAll(/\/(?=etc\/|run\/portolan)/g, ''), after].join('\n'));
   if (later !== undefined) writeFileSync(join(root, 'later'), later);
-  return setUp();
+  return setUp(replacements);
 }
 
 /** Reads the file as ECS does, which trims each line and uses the last value of a key. */
@@ -105,6 +109,7 @@ describe.skipIf(process.platform !== 'linux')('ecs.config', () => {
       const config = boot({ [position]: `printf %s '${lines.join('\n')}' ${redirection}"$config"` });
       expect(settingsOf(config)).toEqual({
         ...own,
+        ECS_AWSVPC_BLOCK_IMDS: 'true',
         ECS_RESERVED_PORTS: `[${tcpPorts},9100]`,
         ECS_RESERVED_PORTS_UDP: '[53,8301,8302,8600,8125]',
         ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES: '["172.17.0.1/32","10.0.15.0/24","fd00::/8"]',
@@ -126,11 +131,7 @@ describe.skipIf(process.platform !== 'linux')('ecs.config', () => {
   });
 
   test('with a secret, no line gives tasks access to the instance role', () => {
-    const config = boot({
-      before: 'PORTOLAN_SECRET_PARAMETER=/portolan/host.secret',
-      later: 'echo ECS_AWSVPC_BLOCK_IMDS=false >>"$config"',
-    });
-    expect(settingsOf(config)).toEqual({ ...defaults, ECS_AWSVPC_BLOCK_IMDS: 'true' });
+    expect(settingsOf(boot({ later: 'echo ECS_AWSVPC_BLOCK_IMDS=false >>"$config"' }))).toEqual(defaults);
   });
 
   test('a failed command or an unset variable after the script does not end the user data', () => {
@@ -142,6 +143,42 @@ describe.skipIf(process.platform !== 'linux')('ecs.config', () => {
     boot({ after: 'cp "$config" at-return' });
     const { ECS_AWSVPC_ADDITIONAL_LOCAL_ROUTES: _, ...others } = defaults;
     expect(settingsOf(readFileSync(join(root, 'at-return'), 'utf8'))).toEqual(others);
+  });
+});
+
+describe.skipIf(process.platform !== 'linux')('the secret', () => {
+  /** The directory of the secret cannot be given to another user without root. */
+  const withAgent = 'install() { [ "$1" != -d ] || mkdir -p "${!#}"; }';
+
+  test.each([
+    ['', '/portolan/host.secret'],
+    ["PORTOLAN_ARGS='-server -bootstrap-expect=3'", '/portolan/server.secret'],
+    ['PORTOLAN_ARGS=-server-port=8400', '/portolan/host.secret'],
+    ['PORTOLAN_ARGS=-server PORTOLAN_SECRET_PARAMETER=/own', '/own'],
+  ])('after %j, the setup reads %s, and names the cause and the remedy if that fails', (before, name) => {
+    expect(() => boot({ before }, withAgent)).toThrow(
+      new RegExp(`AccessDenied: .* --name ${name} [^]*cannot read the secret\\..*: ${withoutSecurity}$`, 'm'),
+    );
+    expect(existsSync(join(root, 'at-start'))).toBe(false);
+  });
+
+  const obstacles: [string, Commands][] = [
+    ['cannot set the firewall rules, which need cgroup v2', { before: 'touch old-cgroups' }],
+    ['a secret requires PORTOLAN_NETWORK=host', { before: 'PORTOLAN_NETWORK=bridge' }],
+    [
+      'a secret requires ECS_ENABLE_TASK_CPU_MEM_LIMIT=true',
+      { later: 'echo ECS_ENABLE_TASK_CPU_MEM_LIMIT=false >>"$config"' },
+    ],
+  ];
+
+  test.each(obstacles)('ECS stays off after "%s"', (cause, commands) => {
+    expect(() => boot(commands)).toThrow(new RegExp(`${cause}\\..*: ${withoutSecurity}$`, 'm'));
+    expect(existsSync(join(root, 'at-start'))).toBe(false);
+  });
+
+  test.each(obstacles)('the printed line starts ECS without security after "%s"', (_, commands) => {
+    const config = boot({ ...commands, before: `${withoutSecurity}\n${commands.before ?? ''}` });
+    expect(settingsOf(config)).not.toHaveProperty('ECS_AWSVPC_BLOCK_IMDS');
   });
 });
 

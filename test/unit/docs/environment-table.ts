@@ -23,7 +23,7 @@ const used = [
     `PORTOLAN_${name}`,
     `CONSUL_${name}`,
   ]),
-  ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+)(?::[-=]|\+set)/g),
+  ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+)(?::-|:?=|\+set)/g),
   ...sourceVariables,
   ...platformVariables,
   // These variables are listed by hand because the searches above cannot find them. A dependency reads the first two,

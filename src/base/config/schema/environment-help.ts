@@ -116,7 +116,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
   'ECS user data script': {
     PORTOLAN_IMAGE: "The agent's image. The default is `portolan`.",
     PORTOLAN_SECRET_PARAMETER:
-      'The name of the Parameter Store parameter that holds the cluster secret. Setting it also blocks the instance role for tasks. By default, the agent is not secured.',
+      'The name of the Parameter Store parameter that holds the cluster secret. The default is `/portolan/host.secret`, or `/portolan/server.secret` if `PORTOLAN_ARGS` has `-server`. With an empty value, the agent is not secured, and tasks can use the instance role.',
     PORTOLAN_RUN:
       'With `user-data` (default), the script starts the agent. With `daemon`, it only prepares the instance for a daemon service.',
     PORTOLAN_NAME_FROM:
@@ -129,7 +129,8 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
       'The CloudFormation stack whose resource `Instances` receives the result of the script. The template sets it.',
     PORTOLAN_JOIN:
       'The addresses or cloud auto-join queries to join, one per line. The default is `provider=aws tag_key=portolan tag_value=server`.',
-    PORTOLAN_NETWORK: "The network mode of the agent's container: `host` (default) or, for client agents, `bridge`.",
+    PORTOLAN_NETWORK:
+      "The network mode of the agent's container: `host` (default) or, for client agents without a secret, `bridge`.",
     PORTOLAN_ARGS: 'Additional agent flags, separated by spaces.',
     PORTOLAN_OPEN_FILES: "The open file limit of the agent's container. The default is 65536.",
     ECS_CLUSTER:

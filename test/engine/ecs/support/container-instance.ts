@@ -91,12 +91,21 @@ export class ContainerInstance {
     return this.#system.boot(this.engine, stack.launchTemplate.UserData, variables);
   }
 
+  /** Runs other user data than that of the stack, and the first attempt of the setup. */
+  bootWith(userData: string): Promise<string> {
+    return this.#system.boot(this.engine, userData);
+  }
+
   attemptSetup(): Promise<string> {
     return this.#system.attemptSetup(this.engine);
   }
 
   exec(...command: readonly string[]): Promise<string> {
     return this.#system.exec(this.engine, command);
+  }
+
+  sh(script: string): Promise<string> {
+    return this.exec('sh', '-ec', script);
   }
 
   /** Sends a request to the agent's HTTP API and returns the response body. */

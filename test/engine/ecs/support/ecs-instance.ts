@@ -112,13 +112,14 @@ export class EcsInstance {
 
   /**
    * Runs the shipped script with the given settings and the first attempt of its setup, and returns their output.
-   * Rejects if either fails.
+   * Rejects if either fails. Security is off unless the settings name a secret, because the Consul server has none.
    * @param before Commands that precede the script in the user data.
    */
   async userData(settings: Readonly<Record<string, string>>, before = ''): Promise<string> {
     const { engine, socket } = this.build;
     const script = await readFile(join(repository, 'ecs/user-data.sh'), 'utf8');
-    return this.#system.boot(engine, before + script, { ...settings, DOCKER_SOCKET: socket, DOCKER_HOST: engine.host });
+    const variables = { PORTOLAN_SECRET_PARAMETER: '', ...settings, DOCKER_SOCKET: socket, DOCKER_HOST: engine.host };
+    return this.#system.boot(engine, before + script, variables);
   }
 
   /** A local folder that represents the instance's root for container mounts. */
