@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
-import { commandBlocks } from '../helpers/manual-blocks.mjs';
 import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
 import { Machine, Switch } from './production/machine.ts';
+import { createNetwork, runWithoutSecret as runAgent } from './support/bridge-commands.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const timeout = 300_000;
@@ -16,9 +16,6 @@ const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipRe
 
 /** The addresses that the installation page uses. */
 const [hostAddress, otherAddress] = ['10.0.0.14', '10.0.0.11'];
-const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
-const documented = commandBlocks(page.split('### An agent on a bridge\n')[1]!)[0]!.code.trim();
-const runAgent = documented.slice(documented.indexOf('\n') + 1);
 const portolan = `${process.execPath} ${repository}/dist/portolan.js`;
 
 /** Prints the ports of the service whenever they change. */
@@ -49,6 +46,7 @@ describe.skipIf(skipReason !== undefined)('an agent that restarts', { timeout, t
     const hasImage = await preinstallImage(directory, release);
     await machine.boot();
     if (!hasImage) await machine.docker('load', '-i', release.archive);
+    await machine.sh(createNetwork);
     for (const [name, port] of Object.entries({ serving: 8080, drained: 8081 }))
       await machine.sh(`docker run -d --name ${name} -p ${port}:80 -l SERVICE_NAME=shop busybox:1.36 httpd -f`);
   }, timeout);

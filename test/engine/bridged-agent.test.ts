@@ -1,13 +1,14 @@
 // Runs the installation page's command for an agent on a bridge, in a cluster with an agent on another host.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
-import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { accessFromContainer, outsideAccess } from '../helpers/outside-access/index.ts';
 import { currentRelease, preinstallImage } from './calls-by-name/releases.ts';
 import { Machine, Switch } from './production/machine.ts';
+import { createNetwork, runWithoutSecret, runWithSecret } from './support/bridge-commands.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const timeout = 300_000;
@@ -17,9 +18,6 @@ const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipRe
 
 /** The addresses that the page uses. */
 const [hostAddress, otherAddress] = ['10.0.0.14', '10.0.0.11'];
-const page = readFileSync(join(repository, 'docs/installation.md'), 'utf8');
-const documented = commandBlocks(page.split('### An agent on a bridge\n')[1]!)[0]!.code.trim();
-const withoutSecret = documented.slice(documented.indexOf('\n') + 1);
 const portolan = `${process.execPath} ${repository}/dist/portolan.js`;
 
 describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, () => {
@@ -36,7 +34,8 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     const hasImage = await preinstallImage(directory, release);
     await machine.boot();
     if (!hasImage) await machine.docker('load', '-i', release.archive);
-    await machine.sh('docker run -d -p 8080:80 -l SERVICE_NAME=shop busybox:1.36 httpd -f');
+    await machine.sh(createNetwork);
+    await machine.sh('docker run -d -p 8080:80 -l SERVICE_NAME=shop -l SERVICE_CHECK_TCP=true busybox:1.36 httpd -f');
   }, timeout);
 
   afterEach(async () => {
@@ -63,10 +62,25 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
   test("the agent joins a cluster with secrets, such as the tutorial's, and registers its containers", async () => {
     await lan.sh(`${portolan} cluster init -servers=1 -retry-join=${otherAddress} ${directory}/secrets`);
     await startOther(`-cluster-secret-file=${directory}/secrets/server.secret`);
-    await machine.sh(`cp ${directory}/secrets/host.secret .\n${documented}`);
+    await machine.sh(`cp ${directory}/secrets/host.secret .\n${runWithSecret}`);
     await pollCommand('the service', async () => (await askOther('health/service/shop?passing')).startsWith('[{'));
     const instances = await machine.sh(`curl -s --noproxy '*' http://127.0.0.1:8500/v1/health/service/shop`);
     expect(JSON.parse(instances)).toMatchObject([{ Service: { Address: hostAddress, Port: 8080 } }]);
+    expect(await outsideAccess(machine, lan, hostAddress)).toEqual([]);
+    expect(await accessFromContainer(machine, { network: 'portolan' })).toEqual([
+      expect.stringMatching(/^lookup at .*:8500$/),
+    ]);
+  });
+
+  test("without a secret, only the containers on the agent's network reach its API", { tags: 'release' }, async () => {
+    await startOther('-server -bootstrap-expect=1');
+    await machine.sh(runWithoutSecret);
+    await pollCommand('the service', async () => (await askOther('health/service/shop?passing')).startsWith('[{'));
+    const request = (network: string): Promise<string> =>
+      machine.sh(`
+        address=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' portolan)
+        docker run --rm --init --network ${network} busybox:1.36 timeout 5 wget -Y off -qO- $address:8500/v1/status/leader || true`);
+    expect([await request('bridge'), await request('portolan')]).toEqual(['', `"${otherAddress}:8300"`]);
   });
 
   test.each([
@@ -75,7 +89,7 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     ['server', 'published port'],
     ['server', 'advertise_addr'],
   ])('doctor finds no problem for a %s whose address comes from the %s', async (role, source) => {
-    let command = withoutSecret;
+    let command = runWithoutSecret;
     const serverFlags = '-server -bootstrap-expect=1';
     if (role === 'server') {
       const ports = ['8300:8300', '8302:8302', '8302:8302/udp'].map((port) => `-p ${hostAddress}:${port}`);
@@ -104,7 +118,7 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     { tags: 'release' },
     async () => {
       await startOther('-server -bootstrap-expect=1');
-      await machine.sh(withoutSecret.replaceAll(`${hostAddress}:`, ''));
+      await machine.sh(runWithoutSecret.replaceAll(`${hostAddress}:`, ''));
       const hasProblem = async (): Promise<boolean> =>
         (await askOther('internal/ui/hosts')).includes('address_unreachable');
       await pollCommand('the problem in the host report', hasProblem, detectionMsMax);
@@ -118,14 +132,15 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
 
       // Docker 28 drops routed packets for containers in this chain.
       await machine.sh('iptables -t raw -F PREROUTING');
-      await lan.sh(`ip route add 172.17.0.0/16 via ${hostAddress}`);
+      const subnet = await machine.docker('network', 'inspect', '-f', '{{(index .IPAM.Config 0).Subnet}}', 'portolan');
+      await lan.sh(`ip route add ${subnet} via ${hostAddress}`);
       await pollCommand('the end of the problem', async () => !(await hasProblem()));
     },
   );
 
   test("doctor dials the typed port of a name that Docker's own DNS resolves", async () => {
     await startOther('-server -bootstrap-expect=1');
-    await machine.sh(withoutSecret);
+    await machine.sh(runWithoutSecret);
     await machine.sh(`docker network create apps
       docker run -d --name=db --network=apps -p 8081:80 -l SERVICE_NAME=db busybox:1.36 httpd -f
       docker run -d --name=app --network=apps busybox:1.36 httpd -f`);

@@ -104,7 +104,7 @@ describe.skipIf(skip)('the manual', () => {
     }
 
     test('an agent on a bridge network serves DNS on port 53 without privileges', async () => {
-      await startAgent(/`(-p [^`]*)`/.exec(guide)![1]!, /`(-client=[^`]*)`/.exec(guide)![1]);
+      await startAgent(/`(-p [^`]*)`/.exec(guide)![1]!, /`(-hcl=[^`]*)`/.exec(guide)![1]);
       try {
         await expectUnprivilegedDns();
       } finally {
