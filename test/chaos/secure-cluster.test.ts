@@ -1,5 +1,5 @@
-// Runs the commands of docs/guides/secure-cluster.md on separate hosts, and tests what each credential can do. The
-// tests share one cluster and depend on their order.
+// Runs the commands of docs/guides/cluster.md and secure-cluster.md on separate hosts, and tests what each credential
+// can do. The tests share one cluster and depend on their order.
 import { type ChildProcess, execFile } from 'node:child_process';
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -22,11 +22,14 @@ import { MockEngine } from '../helpers/mocks/mock-engine.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from '../helpers/programs/clients.ts';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { accessFromHost, shellIn } from '../helpers/outside-access/index.ts';
 
 /** The longest wait for the cluster on a busy machine, in ms. */
 const settleMs = 120_000;
 const timeout = 2 * settleMs;
-const guide = readFileSync(resolve(import.meta.dirname, '../../docs/guides/secure-cluster.md'), 'utf8');
+const guide = ['cluster.md', 'secure-cluster.md']
+  .map((name) => readFileSync(resolve(import.meta.dirname, '../../docs/guides', name), 'utf8'))
+  .join('\n');
 const required = { namespaces: namespacesSkipReason() === undefined || undefined, consul: realConsul() };
 
 describeWith('a cluster from "portolan cluster init"', required, ({ consul }) => {
@@ -226,6 +229,11 @@ describeWith('a cluster from "portolan cluster init"', required, ({ consul }) =>
     expect(await permitted(privileged, hostToken('host.secret'))).toEqual([]);
     const keyring = await http(operator, 'GET', 'operator/keyring', hostToken('host.secret'));
     expect(keyring.text).toMatch(/denied/i);
+  });
+
+  test('another host has no access to a server or a client agent', { timeout }, async () => {
+    const other = shellIn(addHost('other', 29).netnsPath);
+    expect(await accessFromHost(other, operator.address, client.address)).toEqual([]);
   });
 
   test('an agent without the secret cannot gossip', { timeout }, async () => {
