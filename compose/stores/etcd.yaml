@@ -1,5 +1,5 @@
 # Three members of etcd. Write your own hosts and image, and run `portolan deploy etcd.yaml`.
-# Clients in any project reach a running member at etcd.virtual.consul:2379.
+# Clients in any project reach a running member at etcd.virtual.consul:2379. The peer port is private to this project.
 # With mutual TLS between the members, etcd also needs --experimental-peer-skip-client-san-verification.
 name: etcd
 x-portolan: { hosts: 10.0.0.11 }
@@ -8,7 +8,7 @@ x-member: &member
   image: acme/etcd:3.4 # Any image whose default command is etcd
   restart: unless-stopped
   labels:
-    SERVICE_CLUSTER_PORTS: "2379,2380"
+    SERVICE_CLUSTER_PORTS: "2379,2380/private"
     SERVICE_2379_CHECK_TCP: "true"
     SERVICE_2379_ALIAS: etcd
     SERVICE_SEPARATE_VOLUMES: "true"

@@ -75,6 +75,17 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
   };
   const run = (host: Machine, command: string): Promise<string> =>
     host.docker('run', '--rm', '--dns=172.17.0.1', '-l', 'SERVICE_IGNORE=1', ...programs, 'sh', '-c', command);
+  /** Returns those of the `NAME:PORT` to which a container on a network can connect by name. Each name must resolve. */
+  const openTo = async (host: Machine, network: string, ...targets: readonly string[]): Promise<string[]> => {
+    const connect = `for target; do
+      name=\${target%:*}.virtual.consul
+      nslookup -type=a $name >/dev/null || echo "unknown:$name"
+      if nc -w 3 $name \${target#*:} -e true 2>/dev/null; then echo $target; fi
+    done`;
+    const options = ['--rm', `--network=${network}`, '--dns=172.17.0.1', '-l', 'SERVICE_IGNORE=1'];
+    const output = await host.docker('run', ...options, 'busybox', 'sh', '-c', connect, '-', ...targets);
+    return output.split('\n').filter((line) => line !== '');
+  };
   const untilPrinted = async (
     what: string,
     read: () => Promise<string>,
@@ -224,7 +235,7 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     await untilPrinted('drain', drain, 'shop-redis-1 still has 1 open connection.');
   });
 
-  test('three etcd members form a cluster', async () => {
+  test('three etcd members form a cluster, and other projects reach only the client port', async () => {
     await Promise.all(cluster.hosts.map((host, index) => up(host, 'etcd', `etcd${index + 1}`)));
     const etcdctl = 'etcdctl --endpoints=http://etcd.virtual.consul:2379';
     await untilPrinted('etcdctl', () => run(a, `${etcdctl} put greeting hello`), 'OK');
@@ -232,10 +243,13 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
       const member = `etcd-etcd${index + 1}-1`;
       await untilPrinted(member, () => host.docker('exec', member, 'etcdctl', 'get', 'greeting'), 'hello');
     }
+    const peers = ['etcd-etcd1:2380', 'etcd-etcd2:2380'];
+    expect(await openTo(a, 'etcd_default', ...peers)).toEqual(peers);
+    expect(await openTo(a, 'bridge', 'etcd:2379', ...peers)).toEqual(['etcd:2379']);
     await Promise.all(cluster.hosts.map((host, index) => host.docker('rm', '-f', `etcd-etcd${index + 1}-1`)));
   });
 
-  test('Sentinel fails over beside an unrelated Redis, which keeps its data', async () => {
+  test('Sentinel admits only its own network, and fails over beside an unrelated Redis, which keeps its data', async () => {
     const redis =
       (host: Machine, container: string, ...args: readonly string[]) =>
       () =>
@@ -264,6 +278,10 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
       await untilPrinted(`Sentinel on ${host.name}`, info, 'status=ok,address=redis1:6379,slaves=1,sentinels=3');
     }
 
+    const members = ['cache-redis1:6379', 'cache-redis2:6379', 'cache-sentinel1:26379', 'cache-sentinel3:26379'];
+    expect(await openTo(a, 'cache_default', ...members)).toEqual(members);
+    expect(await openTo(a, 'bridge', ...members)).toEqual([]);
+
     await a.docker('stop', 'cache-redis1-1');
     await untilPrinted('Sentinel', sentinel('get-master-addr-by-name'), 'redis2\n6379');
     await untilPrinted('the new primary', redis(b, 'cache-redis2-1', 'set', 'after', 'failover'), 'OK');
@@ -271,5 +289,17 @@ describe.skipIf(skipReason !== undefined)('the guide for splitting a Compose app
     await untilPrinted('the former primary', redis(a, 'cache-redis1-1', 'mget', 'owner', 'after'), 'cache\nfailover');
     expect(await redis(b, 'unrelated', 'get', 'owner')()).toBe('unrelated');
     expect(await redis(b, 'unrelated', 'role')()).toMatch(/^master/);
+  });
+
+  test('Redis keeps its data when its container is removed', async () => {
+    const redis = (...args: readonly string[]) => b.docker('exec', 'cache-redis2-1', 'redis-cli', ...args);
+    await Promise.all(cluster.hosts.map((host) => host.sh('docker ps -aq -f name=cache- | xargs -r docker rm -fv')));
+    await up(b, 'cache', 'redis2');
+    await untilPrinted('Redis', () => redis('replicaof', 'no', 'one'), 'OK');
+    await redis('set', 'kept', 'yes');
+    await redis('save');
+    await b.docker('rm', '-fv', 'cache-redis2-1');
+    await up(b, 'cache', 'redis2');
+    await untilPrinted('the new container', () => redis('get', 'kept'), 'yes');
   });
 });
