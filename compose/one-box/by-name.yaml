@@ -4,7 +4,7 @@
 #   docker compose -f compose/one-box/by-name.yaml up --build
 #   docker kill demo-shop-1
 #
-# The agent is in development mode, which has no authentication. These variables adapt the file to other installations:
+# The agent's API has no authentication, and listens only on loopback. These variables adapt the file to other installations:
 #
 #   DOCKER_GATEWAY      the address of the bridge docker0, if it is not 172.17.0.1
 #   DOCKER_SOCKET_DIR   the directory of docker.sock, if it is not /var/run
@@ -19,7 +19,7 @@ services:
     image: portolan
     container_name: portolan
     network_mode: host
-    command: agent -dev -bind=127.0.0.1 -virtual-addresses -container-dns -log-level=warn
+    command: agent -server -bootstrap-expect=1 -bind=127.0.0.1 -registrator -ui -virtual-addresses -container-dns -log-level=warn
     environment:
       DOCKER_HOST: unix:///host/run/docker.sock
       PORTOLAN_RESIDENT_CHECK_SHELL: "true"
@@ -27,6 +27,7 @@ services:
       # Docker Desktop's socket does not work through a mounted directory. The demo need not survive a restart of Docker.
       - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}/docker.sock}:/host/run/docker.sock:ro
       - /etc/resolv.conf:/host/etc/resolv.conf:ro
+      - data:/portolan/data
     labels:
       SERVICE_IGNORE: "true"
     healthcheck: { interval: 2s } # The other services wait for the agent.
@@ -73,3 +74,6 @@ services:
           sleep 1
         done
         while sleep 0.5; do call || echo 'The call FAILED'; done
+
+volumes:
+  data:

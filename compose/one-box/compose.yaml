@@ -46,7 +46,8 @@ services:
           scope    = "own-networks"
         }
         recursors = ["127.0.0.11"]
-    command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
+    # The agent is a single server, which keeps its keys in the volume.
+    command: agent -server -bootstrap-expect=1 -registrator -ui -client=0.0.0.0 -dns-port=53
     healthcheck: { interval: 2s } # The services wait for the agent, so they are registered as soon as they start.
     volumes:
       - data:/portolan/data

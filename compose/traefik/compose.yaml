@@ -40,7 +40,8 @@ services:
           tags_from_labels = ["traefik."]
           scope            = "own-networks"
         }
-    command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
+    # The agent is a single server, which keeps its keys in the volume. Its cluster ports listen only on loopback.
+    command: agent -server -bootstrap-expect=1 -bind=127.0.0.1 -registrator -ui -client=0.0.0.0
     healthcheck: { interval: 2s }
     volumes:
       - data:/portolan/data

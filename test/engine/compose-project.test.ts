@@ -9,6 +9,9 @@ import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { dockerConfigDir, engineEnv } from '../helpers/engine/engine-programs.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { outsideAccess, shellIn, shellOf } from '../helpers/outside-access/index.ts';
+import { Lan } from './support/lan.ts';
+import { pollCommand } from './support/poll-command.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
@@ -18,13 +21,15 @@ const projects = [
 ];
 
 test.skipIf(skip)(
-  'each project registers, checks and resolves only its own services',
+  'each project registers, checks and resolves only its own services, admits no other client, and keeps its keys',
   { timeout: 300_000 },
   async () => {
     const { engine, socketDir } = await BuildEngine.start({ agentImage: 'cached' });
+    const lan = await Lan.connect(engine);
     const folder = await mkdtemp(join(tmpdir(), 'portolan-project-'));
     onTestFinished(async () => {
       await engine.close();
+      await lan.close();
       await rm(folder, { recursive: true });
     });
     const env = { ...engineEnv(engine.kind), DOCKER_CONFIG: dockerConfigDir, DOCKER_HOST: engine.host };
@@ -61,5 +66,12 @@ test.skipIf(skip)(
       expect(await get('/ui/')).toContain('<title>');
       expect(await inProject(name, 'docker compose exec portolan portolan doctor')).toContain('No problems found');
     }
+    expect(await outsideAccess(shellOf(engine), shellIn(lan.otherHost), engine.hostAddress)).toEqual([]);
+
+    const kv = (args: string): Promise<string> =>
+      inProject('first', `docker compose exec portolan portolan kv ${args}`);
+    await kv('put greeting hello');
+    await inProject('first', 'docker compose down -t 1; SUBNET=10.85.2 docker compose up -d portolan');
+    expect(await pollCommand('the key', () => kv('get greeting').catch(() => undefined))).toBe('hello\n');
   },
 );

@@ -8,6 +8,9 @@ import { describeWith, otherClient } from '../helpers/programs/clients.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { importPrograms } from '../helpers/engine/images/program-image.ts';
+import { outsideAccess, shellIn, shellOf } from '../helpers/outside-access/index.ts';
+import { Lan } from './support/lan.ts';
+import { pollCommand } from './support/poll-command.ts';
 
 const run = promisify(execFile);
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
@@ -16,6 +19,7 @@ const changeLimitMs = 90_000;
 
 describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefik }) => {
   let build: BuildEngine;
+  let lan: Lan;
   let environment: Readonly<Record<string, string>>;
   let replicas: string[];
 
@@ -42,6 +46,7 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
   beforeAll(async () => {
     if (skip) return;
     build = await BuildEngine.start({ agentImage: 'cached' });
+    lan = await Lan.connect(build.engine);
     await importPrograms(build.engine, 'traefik:v3', { programs: [traefik.path], changes: ['ENTRYPOINT ["traefik"]'] });
     environment = { DOCKER_SOCKET: build.socket };
     // The image is not built again, because compose.test.ts builds it from the same context.
@@ -55,6 +60,7 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
 
   afterAll(async () => {
     await build?.engine.close();
+    await lan?.close();
   });
 
   test.skipIf(skip).each([8080, 8081])('the labels route requests on port %d to both replicas', async (port) => {
@@ -69,6 +75,19 @@ describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefi
   test.skipIf(skip)('the application is named after its project and service', async () => {
     const services = JSON.parse(await curl('http://127.0.0.1:8500/v1/catalog/services')) as object;
     expect(Object.keys(services)).toEqual(['consul', 'traefik-shop']);
+  });
+
+  test.skipIf(skip)('an unrelated container and another host have no access to the agent', async () => {
+    const { engine } = build;
+    expect(await outsideAccess(shellOf(engine), shellIn(lan.otherHost), engine.hostAddress)).toEqual([]);
+  });
+
+  test.skipIf(skip)('the keys and the routes survive a recreation of the agent', async () => {
+    const url = 'http://127.0.0.1:8500/v1/kv/greeting';
+    expect(await curl('-X', 'PUT', '-d', 'hello', url)).toBe('true');
+    await compose('up', '-d', '--wait', '--force-recreate', '--renew-anon-volumes', 'portolan');
+    expect(await pollCommand('the key', () => curl('-f', `${url}?raw`).catch(() => undefined))).toBe('hello');
+    await waitForBackends(8080, replicas);
   });
 
   test.skipIf(skip)(

@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { outsideAccess, shellIn, shellOf } from '../helpers/outside-access/index.ts';
+import { Lan } from './support/lan.ts';
 import { pollCommand } from './support/poll-command.ts';
 
 const kind = 'docker-28';
@@ -32,6 +34,7 @@ interface HealthEntry {
 
 describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
   let build: BuildEngine;
+  let lan: Lan;
   let environment: Readonly<Record<string, string>>;
   let firstResponse: string;
 
@@ -42,6 +45,7 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind });
+    lan = await Lan.connect(build.engine);
     environment = { DOCKER_SOCKET_DIR: build.socketDir };
     // Run the commands from the Compose file's header comment with no delay between them, as a user who pastes them
     // would.
@@ -52,6 +56,7 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
 
   afterAll(async () => {
     await build?.engine.close();
+    await lan?.close();
   });
 
   const passing = async (service: string): Promise<readonly HealthEntry[]> =>
@@ -106,6 +111,11 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     expect(JSON.parse(services)).toEqual({ consul: [], shop: ['demo', 'web'], stock: [] });
   });
 
+  test('an unrelated container and another host have no access', async () => {
+    const { engine } = build;
+    expect(await outsideAccess(shellOf(engine), shellIn(lan.otherHost), engine.hostAddress)).toEqual([]);
+  });
+
   test('names outside .consul are forwarded to the recursor', async () => {
     expect(await resolve('portolan', agentAddress)).toBe(agentAddress);
   });
@@ -132,12 +142,28 @@ describe.skipIf(skip)('the single-host example (compose/one-box)', () => {
     await waitForInstances('shop', 1);
   });
 
-  test('the agent is healthy and exits gracefully, and the stack shuts down', async () => {
+  test('the keys survive a restart, and a recreation in another subnet', { tags: 'release' }, async () => {
+    const greeting = (): Promise<string> =>
+      pollCommand('the key', () => inside('portolan', 'portolan', 'kv', 'get', 'greeting').catch(() => undefined));
+    await inside('portolan', 'portolan', 'kv', 'put', 'greeting', 'hello');
+    await compose('restart', 'portolan');
+    expect(await greeting()).toBe('hello');
+    for (const subnet of ['172.30.95', '172.30.85']) {
+      await compose('down', '-t', '1');
+      environment = { ...environment, EXAMPLE_SUBNET: subnet };
+      await compose('up', '-d', '--no-build', '--wait');
+      expect(await greeting()).toBe('hello');
+      const [shop] = await waitForInstances('shop', 1);
+      expect(shop!.Service.Address).toContain(subnet);
+    }
+  });
+
+  test('the agent is healthy and stops successfully, and the stack shuts down', async () => {
     await compose('up', '-d', '--no-build', '--wait');
     await compose('stop', '-t', '20', 'portolan');
     expect(await build.engine.docker('inspect', '--format', '{{.State.ExitCode}}', 'one-box-portolan-1')).toBe('0');
     const log = await compose('logs', 'portolan');
-    expect(log).toContain('Graceful exit completed');
+    expect(log).toContain('shutdown complete');
     // The agent must not warn about container addresses, because all clients in this stack are on the same container
     // network.
     expect(log).not.toContain('is an address inside the container network');

@@ -6,6 +6,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { browserSkipReason, openBrowserBeside, readServiceRow } from '../helpers/browser.ts';
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
+import { outsideAccess } from '../helpers/outside-access/index.ts';
 import { Machine, Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
@@ -52,6 +53,8 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await inClone(remove);
   }
   const rowInWebUi = (service: string): Promise<string> => readServiceRow(browser, 8500, service);
+  const expectNoOutsideAccess = async (): Promise<void> =>
+    expect(await outsideAccess(machine, lan, machine.address)).toEqual([]);
   const rules = (): Promise<string> => machine.sh('nft list ruleset; iptables-save');
 
   /** Repeats a command until its output is accepted, whatever its exit code. */
@@ -202,11 +205,13 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await followNpmStart(next());
     await followRegistration(next());
     await followCommandCheck(next());
+    await expectNoOutsideAccess();
     await pressCtrlC();
     await withDesktopSocket(machine, () => followCluster(next()));
     await expectNoLeftovers();
     await followCallsByName(next(), next());
     await expectOnlyReplicasToRespond();
+    await expectNoOutsideAccess();
     await inClone(next());
     await waitForPrompt();
     await expectNoLeftovers();
@@ -270,6 +275,14 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await waitForOutput('docker exec portolan portolan doctor', (output) => output.includes('NET_ADMIN'));
   });
 
+  test('the example of calls by name keeps its keys when it is recreated', { tags: 'release' }, async () => {
+    onTestFinished(removeExamples, timeout);
+    const startAgent = start.replace(' up --build', ' up -d --wait portolan');
+    await inClone(`${startAgent}\ndocker exec portolan portolan kv put greeting hello`);
+    await inClone(`docker rm -fv portolan\n${startAgent}`);
+    await waitForOutput('docker exec portolan portolan kv get greeting', (output) => output === 'hello');
+  });
+
   test('the tutorial of calls by name calls the healthy replicas by their short and full names', async () => {
     const tutorial = readPage('docs/tutorial.md');
     await machine.sh(
@@ -309,6 +322,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await machine.sh('docker run -d --name blog -p 8080:80 -l SERVICE_NAME=blog -l SERVICE_CHECK_DOCKER=true nginx');
     await waitForOutput(lookUp('blog'), (output) => output === machine.address);
     await expectUnprivilegedAgent('portolan');
+    await expectNoOutsideAccess();
     await machine.sh('docker rm -f blog; docker exec portolan portolan kv put greeting hello');
   });
 
@@ -316,12 +330,14 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     const containerId = (): Promise<string> => machine.docker('inspect', '-f', '{{.Id}}', 'portolan');
     await inClone(`docker rm -f portolan\n${startWithRun}`);
     await waitForOutput('docker exec portolan portolan kv get greeting', (output) => output === 'hello');
+    await expectNoOutsideAccess();
     const before = await containerId();
     expect(await inClone(`! ${startWithCompose} 2>&1`)).toContain('is already in use');
     expect(await containerId()).toBe(before);
 
     await inClone(`docker rm -f portolan\n${startWithCompose}`);
     await waitForOutput('docker exec portolan portolan kv get greeting', (output) => output === 'hello');
+    await expectNoOutsideAccess();
   });
 
   test("uninstalling the tutorial's agent leaves no rule, volume or image", async () => {
