@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
+import { outsideAccess, shellIn, shellOf } from '../helpers/outside-access/index.ts';
+import { Lan } from './support/lan.ts';
 import { pollCommand } from './support/poll-command.ts';
 import { importPrograms, realConsul } from '../helpers/engine/images/program-image.ts';
 
@@ -19,10 +21,12 @@ const limitMs = 240_000;
 
 /** All clusters run on one engine, so that it needs the images only once. */
 let build: BuildEngine;
+let lan: Lan;
 
 beforeAll(async () => {
   if (noEngine !== undefined) return;
   build = await BuildEngine.start({ agentImage: 'cached' });
+  lan = await Lan.connect(build.engine);
   if ('binary' in consul) {
     await importPrograms(build.engine, consulImage, {
       programs: [consul.binary],
@@ -33,6 +37,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await build?.engine.close();
+  await lan?.close();
 });
 
 const plain = { folder: 'cluster', files: 'compose.yaml', program: 'portolan', skip: noEngine !== undefined };
@@ -132,6 +137,11 @@ function describeCluster({ folder, files, program, skip }: typeof plain, buildOp
     test('a write without a token is denied only in the secure variant', async () => {
       const write = compose('exec', '-T', 'client', 'portolan', 'kv', 'put', 'a', 'b').catch(String);
       expect(await write).toContain(isSecure ? 'Permission denied' : 'Success');
+    });
+
+    test('an unrelated container and another host have no access', async () => {
+      const { engine } = build;
+      expect(await outsideAccess(shellOf(engine), shellIn(lan.otherHost), engine.hostAddress)).toEqual([]);
     });
 
     test("a command in the client agent's container can write and read files in its data directory", async () => {

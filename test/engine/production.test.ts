@@ -12,6 +12,7 @@ import { Switch } from './production/machine.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { BuildEngine, buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { programPath } from '../helpers/programs/conda-programs.ts';
+import { outsideAccess } from '../helpers/outside-access/index.ts';
 
 const timeout = 900_000;
 const inRelease = { tags: 'release' };
@@ -24,6 +25,7 @@ interface Instance {
 
 describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout }, () => {
   let build: BuildEngine;
+  let lan: Switch;
   let deployment: Deployment;
   let firstCall: string;
   let debugArchive: Promise<string>;
@@ -51,7 +53,8 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
   beforeAll(async () => {
     build = await BuildEngine.start({ kind: 'docker-28', agentImage: 'cached' });
-    deployment = new Deployment(await Switch.create(), repository, build.engine.host);
+    lan = await Switch.create();
+    deployment = new Deployment(lan, repository, build.engine.host);
     firstCall = await deployment.followTutorial();
     await deployment.startLoad();
     // The capture only waits, so it runs beside the first tests.
@@ -74,6 +77,11 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       expect(status).toMatch(/^NoNewPrivs:\t1$/m);
       expect(await host.sh('curl -sSf --noproxy "*" http://127.0.0.1:8500/ui/')).toContain('<title>');
     }
+  });
+
+  test('an unrelated container and a host without a secret have no access to an agent', async () => {
+    const [host] = deployment.hosts;
+    expect(await outsideAccess(host, lan, host.address, { image: 'busybox' })).toEqual([]);
   });
 
   test("the database admits the worker on another host but not another project's container, and only the proxy publishes a port", async () => {
