@@ -3,11 +3,10 @@ import {
   areDifferentWorkloads,
   type DeployedFault,
   deployedNameOf,
-  hasForeignCheckFault,
   isBroken,
   isSameComposeService,
 } from '../lib/index.ts';
-import type { ContainerExit, HostReport, ReportedContainer } from './host-report.ts';
+import { type ContainerExit, hasForeignCheckFault, type HostReport, type ReportedContainer } from './host-report.ts';
 import { isFailedExit } from './timeline.ts';
 
 /** The number of crashes within an hour from which they are reported, even if the container runs again. */

@@ -85,14 +85,15 @@ function isRestartDue({ container: { state, run }, ending, keepsCrashing, nowMs 
 
 function restartOf(observation: Observation, status: string): Restart | undefined {
   const {
-    container: { run },
+    container: { run, reportedState },
     keepsCrashing,
     lastRun,
     previous,
     nowMs,
   } = observation;
   if (run === undefined || (status !== 'running' && status !== 'restarting')) return undefined;
-  if (keepsCrashing) return 'loop';
+  // A loop that has reached the threshold of traffic raises an alert too, even if the agent has missed its exits.
+  if (keepsCrashing || reportedState === 'restart-loop') return 'loop';
   if (status === 'restarting') {
     // The time of an unconfirmed exit includes the delay of its event.
     const ended = (run.isExitUnconfirmed && lastRun) || endedRunOf(run);
@@ -117,7 +118,6 @@ function faultOf(observation: Observation, status: string, restart: Restart | un
   if (status === 'paused') return 'paused';
   if (status !== 'running' || run?.health === 'starting' || serviceMaintenanceIn(checks)) return undefined;
   if (container.reportedState === 'stopping') return 'stopped';
-  if (container.reportedState === 'restart-loop') return 'restart-loop';
   if (observation.isAtProcessLimit) return 'process-limit';
   if (checks.some(hasFailed) && !isOpeningPort(checks)) return 'check-failing';
   return run?.health === 'unhealthy' ? 'unhealthy' : undefined;

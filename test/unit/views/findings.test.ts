@@ -158,7 +158,10 @@ test.each([
 test('a restart loop is not also reported as repeated crashes', () => {
   const looping = instance('critical', `${stateNotePrefixes.restartLoop} 5 starts`);
   const Checks = [{ ...looping.Checks[0]!, CheckID: `service:${service.id}:container` }];
-  expect(codesOf([{ ...looping, Checks }], { exits: [{ ...crash, crashes: 51 }] })).toEqual(['critical restart_loop']);
+  const containers = [{ ...running, verdict: { state: 'restarting', fault: 'restart-loop' } }];
+  expect(codesOf([{ ...looping, Checks }], { containers, exits: [{ ...crash, crashes: 51 }] })).toEqual([
+    'critical restart_loop',
+  ]);
 });
 
 test('a failing HTTP check is quoted with its path, and without its query', () => {

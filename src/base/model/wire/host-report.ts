@@ -8,6 +8,7 @@ import type {
   HostReportCalls,
   HostReportsRequest,
   HostReportState,
+  NoteTopics,
   ReportedContainer,
   ReportedDecision,
   ReportedService,
@@ -24,6 +25,7 @@ const { bool, bytes, fullList, int, str, uint } = shapes;
 /** The latest time that a JavaScript date can hold, in ms since 1970. */
 const timeMsMax = 8.64e15;
 const timeMs = converted<number, number>(uint, { to: Math.round, from: (ms) => Math.min(ms, timeMsMax) });
+const note = optOmitEmpty(str);
 const strings = fullList(str);
 
 const settings = fullList(
@@ -68,6 +70,9 @@ export const reportedContainer = record<Omit<ReportedContainer, 'dependsOn'>>({
   skipped: fullList(record<ReportedSkip>({ port: str, reason: str, hint: str, set: settings, meant: bool })),
   notes: strings,
   warnings: optOmitNil(strings),
+  topics: optOmitNil(
+    record<NoteTopics>({ misspelledName: note, stoppedHealthcheck: note, separateNetwork: note, labelSelector: note }),
+  ),
   requestedNames: optOmitNil(strings),
   verdict: optOmitNil(
     record<Pick<ContainerVerdict, 'state' | 'fault' | 'exit' | 'memoryKills'>>({

@@ -1,6 +1,6 @@
 /** Selects the part of a host's report that a reader has asked for. */
-import { hasForeignCheckFault } from '../../../base/lib/index.ts';
 import {
+  hasForeignCheckFault,
   type HostReport,
   type HostReportsRequest,
   isNotableCheck,
@@ -25,7 +25,6 @@ export function selectFromReport(report: HostReport, request: HostReportsRequest
   return { ...about, containers, exits, changes: [], ...(checks && { checks }) };
 }
 
-/** Without its details, a reader could not tell that the label selector excludes a container. */
 const isInOverview = (container: ReportedContainer): boolean =>
   container.services.length > 0 || (container.verdict?.fault !== undefined && !hasForeignCheckFault(container));
 

@@ -5,6 +5,7 @@
  * A note is a warning unless it is added with `addInformation`. A warning marks the container's row in `ps`, `top` and
  * the web UI.
  */
+import type { NoteTopics } from '../../../base/model/index.ts';
 import { noteLengthMax, notesMax } from './per-container-limits.ts';
 import { withoutUrlSecrets } from './secret-redaction.ts';
 
@@ -12,20 +13,22 @@ export class ContainerNotes {
   readonly #notes = new Set<string>();
   readonly #information = new Set<string>();
   #isIncomplete = false;
+  topics: NoteTopics | undefined;
 
-  add(note: string): void {
+  add(note: string, topic?: keyof NoteTopics): void {
+    if (topic !== undefined) this.topics = { [topic]: printable(note), ...this.topics };
     if (this.#notes.size < notesMax) this.#notes.add(printable(note));
     else this.#isIncomplete ||= !this.#notes.has(printable(note));
   }
 
   /** Adds a note that needs no action from the user. It appears only in the details of the container. */
-  addInformation(note: string): void {
-    this.add(note);
+  addInformation(note: string, topic?: keyof NoteTopics): void {
+    this.add(note, topic);
     if (this.#notes.has(printable(note))) this.#information.add(printable(note));
   }
 
-  addAll(notes: Iterable<string>): void {
-    for (const note of notes) this.add(note);
+  addAll(notes: Iterable<string>, topic?: keyof NoteTopics): void {
+    for (const note of notes) this.add(note, topic);
   }
 
   /** Adds a note that explains why services are missing. It is kept even if the list is full. */

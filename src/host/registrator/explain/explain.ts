@@ -11,6 +11,7 @@ import {
   EngineError,
 } from '../../../base/interfaces/index.ts';
 import { commandLine, baseNameOf, type ContainerVerdict, ecsAdvice, runSliced } from '../../../base/lib/index.ts';
+import type { NoteTopics } from '../../../base/model/index.ts';
 import { endedRunOf, isCompletedBatch, type ReportedState, type RunFacts } from '../../containers/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
@@ -81,6 +82,7 @@ export interface ContainerExplanation {
   readonly notes: readonly string[];
   /** The notes that report a probable mistake. The field is omitted if there are none. */
   readonly warnings?: readonly string[];
+  readonly topics?: NoteTopics;
   /** The names that the container's labels ask for, but that none of its services has. Omitted if there are none. */
   readonly requestedNames?: readonly string[];
   /** The engine's reason if the last attempt to start the container has failed. */
@@ -256,6 +258,7 @@ export function explainMapping(
     ...(warnings.length === 0 ? {} : { warnings }),
     ...missingNames(requested, mapping),
     ...(startError !== undefined && { startError }),
+    ...(mapping?.topics && { topics: mapping.topics }),
     ...(mapping?.isIgnored && { isIgnored: true }),
   };
 }

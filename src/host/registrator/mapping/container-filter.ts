@@ -3,7 +3,6 @@
  * Ports are selected later, in `ports/port-filter.ts`.
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { selectorReasonPrefix } from '../../../base/lib/index.ts';
 import {
   composeLabels,
   type ContainerFacts,
@@ -74,13 +73,11 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
   const failed = settings.selector.find((term) => !matchesTerm(term, labels));
   if (failed === undefined) return undefined;
   const { key, values = [''], text, wanted } = failed;
-  const reason = `${selectorReasonPrefix} "${text}" does not match`;
-  if (!wanted) return exclusion(reason, `remove the label ${key}, or give it another value`);
-  return exclusion(
-    reason,
-    `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`,
-    labelSetting(key, values[0]),
-  );
+  const reason = `the label selector "${text}" does not match`;
+  const skip = wanted
+    ? exclusion(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, labelSetting(key, values[0]))
+    : exclusion(reason, `remove the label ${key}, or give it another value`);
+  return { ...skip, kind: 'unselected' };
 }
 
 /**

@@ -4,7 +4,7 @@
  * nearly match a registrator key are reported.
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { editDistance, labelSuggestion } from '../../../base/lib/index.ts';
+import { editDistance } from '../../../base/lib/index.ts';
 import { labelsOf } from '../container/container-facts.ts';
 import { checkWords } from './checks/requested-checks.ts';
 import { formatPorts } from '../container/container-port.ts';
@@ -21,7 +21,7 @@ export function lintVariables(applied: EffectiveVariables): readonly string[] {
       // An unknown check key is certainly a mistake, so any known check type or option within an edit distance of one
       // is suggested.
       const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
-      const hint = near === undefined ? '' : `; ${labelSuggestion(renamed(variable, check, near))}`;
+      const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
       return [`${source}: unknown check type or option${hint}`];
     }
     if (key.startsWith('template_')) {
@@ -68,7 +68,7 @@ export function describeMisspelledPrefix({ kind, name }: WrittenName): readonly 
   const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
   const isRegistratorKey = controlKeys.includes(key) || key.startsWith('check_');
   if (!isRegistratorKey || name.startsWith(variablePrefix) || editDistance(word, service, 1) > 1) return [];
-  return [`${kind} ${name} is ignored; ${labelSuggestion(service + rest)}`];
+  return [`${kind} ${name} is ignored; did you mean ${service + rest}?`];
 }
 
 /** Returns a function that describes the probable mistakes in one variable of a container with these ports. */
@@ -99,8 +99,11 @@ export function describeMisspelling(variable: Variable): string | undefined {
   const { key, source } = variable;
   const near = isMetadataKey(key) ? nearestKey(key) : undefined;
   const effect = variable.isWithheld ? 'is ignored' : 'becomes metadata';
-  return near && `${source} ${effect}; ${labelSuggestion(renamed(variable, key, near))}`;
+  return near && `${source} ${effect}; did you mean ${renamed(variable, key, near)}?`;
 }
+
+export const misspellsName = ({ key }: Variable): boolean =>
+  isMetadataKey(key) && /^(?:\d+_)?name$/.test(nearestKey(key) ?? '');
 
 /** Returns the variable's name with its trailing `part` replaced by `word`. */
 function renamed({ name, dotted }: Variable, part: string, word: string): string {

@@ -7,6 +7,7 @@
  * of thousands of ports, so the steps yield after each port and after each pass over all ports.
  */
 import { mapSliced, runSync } from '../../../base/lib/index.ts';
+import type { NoteTopics } from '../../../base/model/index.ts';
 import type { ContainerFacts } from '../container/container-facts.ts';
 import { ContainerNotes, printable } from '../container/container-notes.ts';
 import { sortPorts } from '../container/container-port.ts';
@@ -15,7 +16,7 @@ import { readVariablesSliced } from '../labels/parse.ts';
 import { isContainerIgnored, whyContainerIsSkipped } from './container-filter.ts';
 import { type ContainerInputs, readContainerInputs } from './container-inputs.ts';
 import type { DesiredService } from './definition/desired-service.ts';
-import { describeMisspelledPrefix, variableLinter, writtenNamesOf } from './lint.ts';
+import { describeMisspelledPrefix, misspellsName, variableLinter, writtenNamesOf } from './lint.ts';
 import type { Settings } from './option-validation.ts';
 import { namespaceOwnerOf, networkSkipReason, type PortContext, portContextOf } from './ports/container-network.ts';
 import {
@@ -51,6 +52,7 @@ export interface Mapping extends SkipReport {
   readonly notes: readonly string[];
   /** The notes that report a probable mistake. */
   readonly warnings: readonly string[];
+  readonly topics?: NoteTopics;
   /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container, whichever reason `skipped` reports. */
   readonly isIgnored?: true;
 }
@@ -106,6 +108,7 @@ function* runSteps(facts: ContainerFacts, settings: Settings): Generator<void, M
     ...reportSkips(listed),
     notes: notes.list(),
     warnings: notes.warnings(),
+    ...(notes.topics && { topics: notes.topics }),
     ...(built.services.length === 0 && ignoredField),
   };
 }
@@ -177,12 +180,12 @@ function* lintLabels(inputs: ContainerInputs, candidates: readonly Candidate[]):
   const { facts, variables, notes } = inputs;
   for (const written of writtenNamesOf(facts.inspect)) {
     yield;
-    notes.addAll(describeMisspelledPrefix(written));
+    notes.addAll(describeMisspelledPrefix(written), /[_-]name$/i.test(written.name) ? 'misspelledName' : undefined);
   }
   const lint = variableLinter(candidates);
   for (const variable of variables.all()) {
     yield;
-    notes.addAll(lint(variable));
+    notes.addAll(lint(variable), misspellsName(variable) ? 'misspelledName' : undefined);
   }
 }
 
@@ -239,5 +242,6 @@ function withServiceLabels(facts: ContainerFacts): ContainerFacts {
 }
 
 function skippedContainer(why: SkipReason): Mapping {
-  return { ...emptyMapping, ...reportSkips([{ port: '', ...why }]) };
+  const topics = why.kind === 'unselected' && { topics: { labelSelector: why.reason } };
+  return { ...emptyMapping, ...reportSkips([{ port: '', ...why }]), ...topics };
 }

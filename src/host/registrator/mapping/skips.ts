@@ -6,6 +6,8 @@ import type { Setting, Skipped } from './decisions.ts';
 type SkipKind =
   /** A label, an option or the container's role excludes it. */
   | 'excluded'
+  /** The label selector excludes it. */
+  | 'unselected'
   | 'no-network'
   | 'no-ports'
   | 'unpublished'

@@ -1,5 +1,5 @@
 /** Explains a check that an agent on one bridge sends to a container on another, which Docker normally blocks. */
-import { quoteForPasting, separateNetworkNotePrefix } from '../../../../base/lib/index.ts';
+import { quoteForPasting } from '../../../../base/lib/index.ts';
 import { type ContainerFacts, isInEcsTask } from '../../container/container-facts.ts';
 import type { Settings } from '../option-validation.ts';
 import { networkNamesOf } from '../addresses/network-selection.ts';
@@ -15,5 +15,5 @@ export function separateNetworkNote(facts: ContainerFacts, network: string, { en
   const advice = isInEcsTask(facts.inspect)
     ? "run the agent on that network or on the host's"
     : `recreate the container with ${option}`;
-  return `${separateNetworkNotePrefix} "${network}", so its checks may not reach the container; ${advice}`;
+  return `the agent is not attached to the network "${network}", so its checks may not reach the container; ${advice}`;
 }

@@ -74,6 +74,18 @@ test('one look at an ended process changes nothing, because Docker may be restar
   expect(mirror()).toEqual(verified);
 });
 
+test('a mirror does not fail at the first look at an ended process, while Docker has yet to answer', async () => {
+  const { made, mirror, processStateOf, lock } = await setUp();
+  lock();
+  processStateOf.mockResolvedValueOnce('ended');
+  const statuses = new Set<string>();
+  for (let second = 0; second < 20; second++) {
+    await made.settle(1_000);
+    statuses.add(mirror().status);
+  }
+  expect([...statuses]).toEqual(['passing']);
+});
+
 test('an agent that cannot see the process does not keep looking for it', async () => {
   const { made, processStateOf } = await setUp('unknown');
   await made.settle(45_000);

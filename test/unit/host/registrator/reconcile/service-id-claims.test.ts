@@ -22,3 +22,15 @@ test('only the holder can release an ID, which notifies the containers that stil
   expect(claims.release('web', 'first')).toEqual(['third']);
   expect(claims.holder('web')).toBeUndefined();
 });
+
+test('a claim stays confirmed for its holder, but is provisional again after a takeover', () => {
+  const claims = new ServiceIdClaims();
+  claims.take('web', 'first', true);
+  claims.setConfirmed('web', 'first', true);
+  claims.take('web', 'first', true);
+  expect(claims.isConfirmed('web')).toBe(true);
+  claims.take('web', 'second');
+  claims.take('web', 'third');
+  expect(claims.isConfirmed('web')).toBe(false);
+  expect(claims.setConfirmed('web', 'second', true)).toEqual(['third']);
+});

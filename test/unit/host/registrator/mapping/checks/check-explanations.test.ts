@@ -1,6 +1,5 @@
 // Tests the checks that labels define, how they are explained, and what replaces a check that cannot run.
 import { describe, expect, test } from 'vitest';
-import { stoppedHealthcheckNote } from '../../../../../../src/base/lib/index.ts';
 import { isContainerCheckId } from '../../../../../../src/host/registrator/index.ts';
 import { idOf } from '../../../../../helpers/components/registrator.ts';
 import { explanationOf, listOf, mapSetup, type Setup, web } from '../support.ts';
@@ -362,7 +361,7 @@ describe('the check that mirrors the HEALTHCHECK', () => {
       'an overdue probe',
       { A: 'x' },
       { health: 'healthy', facts: { isProbeOverdue: true } },
-      [expect.any(String), stoppedHealthcheckNote],
+      [expect.any(String), expect.stringContaining("has stopped running the container's HEALTHCHECK")],
     ],
     [
       'an overdue probe that is not mirrored',
