@@ -13,8 +13,6 @@ export interface FailingContainer extends ContainerFailure {
   readonly node: string;
   /** A few words that follow the name, such as `is in a restart loop`. */
   readonly label: string;
-  /** Set if its only fault is a critical check of one of its services. */
-  readonly failsOnlyCheck?: true;
 }
 
 export function failingContainers(
@@ -25,7 +23,6 @@ export function failingContainers(
     ...failure,
     node: report.node,
     label: labelOf(failure),
-    ...(failure.condition === 'check-failing' && { failsOnlyCheck: true }),
   }));
 }
 

@@ -12,7 +12,6 @@ import {
 import type { ContainerExit, NodeService } from '../../base/model/index.ts';
 import {
   decodeStoredRuns,
-  type Ending,
   type Inspection,
   type Instant,
   Ledger,
@@ -50,19 +49,8 @@ interface RecorderOptions {
   readonly onChange?: (change: LedgerChange) => void;
 }
 
-/** Podman calls two of the events `died` and `remove`. */
-const kinds: ReadonlyMap<string, LedgerEvent['kind']> = new Map([
-  ['start', 'started'],
-  ['kill', 'signalled'],
-  ['die', 'exited'],
-  ['died', 'exited'],
-  ['oom', 'out-of-memory'],
-  ['stop', 'stopped'],
-  ['pause', 'paused'],
-  ['unpause', 'resumed'],
-  ['destroy', 'removed'],
-  ['remove', 'removed'],
-]);
+const kinds: readonly LedgerEvent['kind'][] = ['start', 'kill', 'die', 'oom', 'stop', 'pause', 'unpause', 'destroy'];
+const podmanKinds: Readonly<Record<string, string>> = { died: 'die', remove: 'destroy' };
 
 export class ContainerRecorder implements Indexed {
   readonly #options: RecorderOptions;
@@ -113,13 +101,8 @@ export class ContainerRecorder implements Indexed {
     this.#needsList = true;
   }
 
-  /** @param id The container's short ID. */
-  historyOf(id: string): RunHistory {
-    return this.#ledger.historyOf(id, this.#now());
-  }
-
-  endingOf(container: Inspection): Ending | undefined {
-    return this.#ledger.endingOf(container);
+  historyOf(container: Inspection): RunHistory {
+    return this.#ledger.historyOf(container, this.#now());
   }
 
   /** The first call must precede the registrator's start, because the restored services show which containers were running. */
@@ -138,11 +121,11 @@ export class ContainerRecorder implements Indexed {
     // An exiting container leaves its networks first, so the registrator can remove its services before the exit's event.
     if (type === 'network' && action === 'disconnect')
       this.#recordServices((id) => id === actor.Attributes['container']);
-    const kind = type === 'container' ? kinds.get(action) : undefined;
+    const kind = type === 'container' ? kinds.find((it) => it === (podmanKinds[action] ?? action)) : undefined;
     if (kind === undefined || isProbeContainerName(actor.Attributes['name'] ?? '')) return;
-    if (kind === 'exited') this.#recordServices((id) => id === actor.ID);
+    if (kind === 'die') this.#recordServices((id) => id === actor.ID);
     this.#publish(this.#ledger.record(this.#ledgerEventOf(kind, event), this.#now()));
-    if (kind === 'out-of-memory') this.#changes.increment();
+    if (kind === 'oom') this.#changes.increment();
   }
 
   /** Must be called when services are registered, so that a later process expects their containers to run. */
@@ -211,8 +194,8 @@ export class ContainerRecorder implements Indexed {
     const id = shortId(ID);
     const { name = id, image = '', signal = '', exitCode: code = labels['containerExitCode'] ?? '' } = labels;
     const common = { id, name, image, workload: workloadOf(labels), engineMs: Number(timeNano) / nsPerMs };
-    if (kind === 'signalled') return { ...common, kind, request: requestOfSignal(signal, this.#runOf(id)?.stopSignal) };
-    if (kind !== 'exited') return { ...common, kind };
+    if (kind === 'kill') return { ...common, kind, request: requestOfSignal(signal, this.#runOf(id)?.stopSignal) };
+    if (kind !== 'die') return { ...common, kind };
     return {
       ...common,
       kind,

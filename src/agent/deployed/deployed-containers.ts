@@ -78,19 +78,19 @@ export class DeployedContainers implements Indexed {
 
   /** @param containers All containers of the host. One that is missing counts as removed. */
   async update(containers: readonly ContainerExplanation[]): Promise<readonly DeployedContainer[]> {
-    const { exits, locks, clock } = this.#options;
+    const { exits, tracked, locks, clock } = this.#options;
     // The list can be a few seconds older than the events.
     const existing = this.#withoutRemoved(containers);
     await exits.observeAll(existing);
     this.#listed = existing;
     const nowMs = clock.wallMs();
-    const assessed = this.#assess(existing, nowMs);
-    if (assessed.some(({ isExcusable }) => isExcusable)) await locks.refresh();
+    this.#passes.retain([...existing, ...tracked()]);
+    const assessed = this.withVerdicts(existing);
+    this.#verdicts = new Map(assessed.map(({ id, verdict }) => [id, verdict]));
+    const deployed = assessed.filter(isDeployed);
+    if (deployed.some((container) => mayBeReleasing(container, nowMs))) await locks.refresh();
     const before = this.#current;
-    this.#current = assessed.map(({ result, isExcusable }) => {
-      const { fault: _, ...withoutFault } = result;
-      return isExcusable && locks.isHeld(result.project) ? { ...withoutFault, isReleasing: true } : result;
-    });
+    this.#current = deployed.map((it) => recordOf(it, mayBeReleasing(it, nowMs) && locks.isHeld(it.compose.project)));
     if (!isDeepStrictEqual(before, this.#current)) this.#changes.increment();
     this.#setGauges(before);
     this.#scheduleRecheck(nowMs);
@@ -117,8 +117,7 @@ export class DeployedContainers implements Indexed {
       const verdict = assess({
         container,
         checks: this.#checksOf(container),
-        ending: exits.endingOf(container),
-        ...exits.historyOf(id),
+        ...exits.historyOf(container),
         isAtProcessLimit: processLimits.isReached(id),
         hasNeverPassed: this.#passes.hasNeverPassed(id),
         hasNeverWorked: this.#passes.hasNeverWorked(id),
@@ -144,19 +143,6 @@ export class DeployedContainers implements Indexed {
   #withoutRemoved(containers: readonly ContainerExplanation[]): readonly ContainerExplanation[] {
     const removed = new Set(this.#options.exits.current.filter(({ isRemoved }) => isRemoved).map(({ id }) => id));
     return containers.filter(({ id, state }) => !removed.has(id) && state !== 'removing' && state !== 'removed');
-  }
-
-  #assess(
-    existing: readonly ContainerExplanation[],
-    nowMs: number,
-  ): readonly { readonly result: DeployedContainer; readonly isExcusable: boolean }[] {
-    this.#passes.retain([...existing, ...this.#options.tracked()]);
-    const assessed = this.withVerdicts(existing);
-    this.#verdicts = new Map(assessed.map(({ id, verdict }) => [id, verdict]));
-    return assessed.filter(isDeployed).map((container) => {
-      const result = deployedRecordOf(container);
-      return { result, isExcusable: mayBeReleasing(result, container.deployment.createdMs, nowMs) };
-    });
   }
 
   /** A gauge keeps its last value until it expires, so that of a removed service is set to 0. */
@@ -210,29 +196,17 @@ export class DeployedContainers implements Indexed {
 const isDeployed = (container: ContainerExplanation): container is DeployedExplanation =>
   container.deployment !== undefined && container.compose !== undefined && container.verdict !== undefined;
 
-function deployedRecordOf(container: DeployedExplanation): DeployedContainer {
+function recordOf(container: DeployedExplanation, isReleasing: boolean): DeployedContainer {
   const { id, name, image, compose, deployment, services, verdict } = container;
   const { imageId, startedMs, exitedMs, exitCode, restarts } = deployment;
   const { state, fault } = verdict;
   const registeredAs = [...new Set(services.map((service) => service.name))];
-  return {
-    id,
-    name,
-    ...compose,
-    image,
-    imageId,
-    state,
-    startedMs,
-    exitedMs,
-    exitCode,
-    restarts,
-    registeredAs,
-    ...(fault && { fault }),
-  };
+  const run = { state, startedMs, exitedMs, exitCode, restarts, registeredAs };
+  return { id, name, ...compose, image, imageId, ...run, ...(isReleasing ? { isReleasing } : fault && { fault }) };
 }
 
 /** Returns whether a deployment in progress would explain the container's state. It does not excuse an older failure. */
-function mayBeReleasing({ fault, state }: DeployedContainer, createdMs: number, nowMs: number): boolean {
+function mayBeReleasing({ verdict: { fault, state }, deployment }: DeployedExplanation, nowMs: number): boolean {
   if (fault === undefined) return state === 'starting' || state === 'drained';
-  return isDeliberate(fault) || nowMs - createdMs < startupMs;
+  return isDeliberate(fault) || nowMs - deployment.createdMs < startupMs;
 }

@@ -72,11 +72,11 @@ export class ContainerLogReader implements ContainerLogsApi {
   }
 
   async #isServed(registrator: Registrator, container: ContainerExplanation): Promise<boolean> {
-    const { id, name, state, run, isIgnored = false } = container;
+    const { name, state, run, isIgnored = false } = container;
     if (isIgnored) return false;
     const isMeantAsService = registrator.containerNames().includes(name);
     if (isMeantAsService && state === 'running') return true;
-    const { lastCause } = this.#exits.historyOf(id);
+    const { lastCause } = this.#exits.historyOf(container);
     // The cause is unknown if the container has exited before the agent started.
     const hasCrashed = lastCause === undefined ? (run?.exitCode ?? 0) !== 0 : isFailedExit(lastCause);
     const hasFailed = hasCrashed || (run?.restarts ?? 0) > 0 || run?.health === 'unhealthy';

@@ -22,7 +22,7 @@ export function clusterVerdict(
   const ofEarlier = earlier > 0 ? [`${count(earlier, 'earlier failure is', 'earlier failures are')} over.`] : [];
   const details = formatList(unexplained.map(({ node, name, label }) => `${name} on ${node} ${label}`));
 
-  if (current.length === 0 && failing.every(({ failsOnlyCheck }) => failsOnlyCheck)) {
+  if (current.length === 0 && failing.every(({ condition }) => condition === 'check-failing')) {
     const result = `No problems found on ${count(hosts, 'host')}`;
     // A failed check lacks a finding only while its container is new and its service has a healthy instance.
     const ofNew = ` yet, but ${describeFailing(failing)}: ${details}. Beside a healthy instance, a new container gets two minutes to pass.`;

@@ -15,14 +15,12 @@ import {
 } from '../../base/model/index.ts';
 import type { Inspection } from './inputs.ts';
 import { type RunHistory, settlingMs } from './ledger.ts';
-import { type Ending, endedRunOf, isCompletedBatch, isFailedStart, stableRunMs } from './runs.ts';
+import { endedRunOf, isCompletedBatch, isFailedStart, stableRunMs } from './runs.ts';
 
 interface Observation extends RunHistory {
   readonly container: Inspection;
   /** The checks of all its services, without those that report its state. */
   readonly checks: readonly DetailedCheck[];
-  /** Undefined unless the container has exited. */
-  readonly ending: Ending | undefined;
   readonly isAtProcessLimit: boolean;
   readonly hasNeverPassed: boolean;
   readonly hasNeverWorked: boolean;

@@ -1,12 +1,11 @@
 export { assess, containerStateOf } from './condition.ts';
+export { FastLoop } from './fast-loop.ts';
 export { History, type HistoryFilter } from './history.ts';
 export type { Inspection, LedgerEvent, ReportedState } from './inputs.ts';
 export { Ledger, type LedgerChange, type NewEvent, type RunHistory, settlingMs } from './ledger.ts';
-export { estimateStarts, trafficEndMs } from './loops.ts';
 export { PassHistory } from './pass-history.ts';
 export {
   causeOfExit,
-  type Ending,
   endedRunOf,
   type Instant,
   isCompletedBatch,

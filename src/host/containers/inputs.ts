@@ -8,17 +8,17 @@ export interface Identity {
   readonly workload: Workload;
 }
 
-/** An event of the engine. */
+/** An event of the engine, with Docker's name. */
 export type LedgerEvent = Identity & {
   readonly id: string;
   /** Its time on the engine's clock, which a delay of the events does not affect. */
   readonly engineMs: number;
 } & (
-    | { readonly kind: 'started' | 'paused' | 'resumed' | 'out-of-memory' | 'stopped' | 'removed' }
+    | { readonly kind: 'start' | 'pause' | 'unpause' | 'oom' | 'stop' | 'destroy' }
     /** `request` is undefined for a signal that does not end the container, such as SIGHUP. */
-    | { readonly kind: 'signalled'; readonly request: 'stop' | 'kill' | undefined }
+    | { readonly kind: 'kill'; readonly request: 'stop' | 'kill' | undefined }
     | {
-        readonly kind: 'exited';
+        readonly kind: 'die';
         readonly exitCode: number;
         /** The services that its labels name, in case it has exited before its registration. */
         readonly labelledServices: readonly string[];

@@ -38,6 +38,8 @@ export type LedgerChange = { readonly id: string } & (
 
 /** What a container's earlier runs contribute to its condition. */
 export interface RunHistory {
+  /** Why it has exited, if it is expected to run. */
+  readonly ending: Ending | undefined;
   /** The last run that has ended, if the agent has also seen its start. */
   readonly lastRun: EndedRun | undefined;
   /** Why that run has ended, if the agent has seen it or it has failed. */
@@ -129,23 +131,23 @@ export class Ledger {
     entry.identity = { name, image, workload };
     entry.activeMs = nowMs;
     switch (event.kind) {
-      case 'started': {
-        const isRepetition = this.historyOf(id, now).keepsCrashing;
+      case 'start': {
+        const isRepetition = nowMs < alertEndMs(entry.series, entry.exit ?? {});
         entry.current = { startMs: nowMs, engineStartMs: event.engineMs };
         this.#started(entry, nowMs);
         return [{ id, event: eventOf('started', entry), isRepetition }];
       }
-      case 'signalled': {
+      case 'kill': {
         const { request } = event;
         if (request !== undefined) (entry.current ??= {})[request === 'kill' ? 'killMs' : 'stopMs'] = nowMs;
         return [{ id, event: { ...eventOf('stopping', entry), ...(request === undefined && { isReload: true }) } }];
       }
-      case 'paused':
-      case 'resumed':
-        return [{ id, event: eventOf(event.kind, entry) }];
-      case 'exited':
+      case 'pause':
+      case 'unpause':
+        return [{ id, event: eventOf(event.kind === 'pause' ? 'paused' : 'resumed', entry) }];
+      case 'die':
         return this.#exited(entry, event, now);
-      case 'out-of-memory': {
+      case 'oom': {
         // The kernel's report can follow the exit.
         if (hasJustExited(entry, nowMs, memoryCauseMs))
           return entry.exit!.ending === 'crashed' ? correct(id, entry, 'out-of-memory', true) : [];
@@ -153,7 +155,7 @@ export class Ledger {
         entry.current = { ...entry.current, memoryMs: nowMs, memoryKills };
         return [];
       }
-      case 'stopped': {
+      case 'stop': {
         // Docker can report the stop before the exit, and without SIGTERM if the program has just ended by itself.
         if (entry.current !== undefined) entry.current.stopMs = nowMs;
         // A user who stops a container between two restarts ends its failure, but has not caused its last exit.
@@ -161,7 +163,7 @@ export class Ledger {
         entry.series = emptySeries;
         return correct(id, entry, 'stopped', isCause);
       }
-      case 'removed':
+      case 'destroy':
         return this.#removed(id, entry, nowMs);
     }
   }
@@ -224,20 +226,14 @@ export class Ledger {
     return [{ id, event: { ...eventOf('ended', entry), at: exitedMs, exitCode, cause: ending, isRecovered: true } }];
   }
 
-  /** Returns why a container that is expected to run has exited. */
-  endingOf(container: Inspection): Ending | undefined {
-    const { id, deployment } = container;
-    if (!isStopped(container)) return undefined;
-    const { exit, services = [] } = this.#entries.get(id) ?? {};
-    if (exit === undefined || this.#hasUnknownExit(container)) return deployment && this.#infer(container);
-    const isExpected = deployment !== undefined || (services.length > 0 && exit.ending !== 'interrupted');
-    return isExpected ? exit.ending : undefined;
-  }
-
-  historyOf(id: string, now: Instant): RunHistory {
-    const { exit, series = emptySeries, current, services = [] } = this.#entries.get(id) ?? {};
+  historyOf(container: Inspection, now: Instant): RunHistory {
+    const { exit, series = emptySeries, current, services = [] } = this.#entries.get(container.id) ?? {};
+    const isKnown = exit !== undefined && !this.#hasUnknownExit(container);
+    const isExpected = services.length > 0 && exit?.ending !== 'interrupted';
+    const ending = isKnown ? exit.ending : container.deployment && this.#infer(container);
     const kills = current?.memoryKills?.filter((atMs) => now.wallMs - atMs < memoryKillsMs) ?? [];
     return {
+      ending: isStopped(container) && (container.deployment !== undefined || isExpected) ? ending : undefined,
       lastRun: exit?.durationMs === undefined ? undefined : { exitCode: exit.exitCode, durationMs: exit.durationMs },
       lastCause: exit && (exit.seenMs !== undefined || services.length > 0) ? reportedCause(exit) : undefined,
       keepsCrashing: now.monotonicMs < alertEndMs(series, exit ?? {}),
@@ -324,7 +320,7 @@ export class Ledger {
     }
   }
 
-  #exited(entry: Entry, event: LedgerEvent & { kind: 'exited' }, now: Instant): readonly LedgerChange[] {
+  #exited(entry: Entry, event: LedgerEvent & { kind: 'die' }, now: Instant): readonly LedgerChange[] {
     const { id, exitCode, engineMs, workload } = event;
     const nowMs = now.monotonicMs;
     const { current = {}, exit: previous } = entry;

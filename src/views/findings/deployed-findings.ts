@@ -29,10 +29,23 @@ const kinds: Readonly<Record<DeployedFault, Kind>> = {
 };
 
 /** A later version may report further faults. */
-export const kindOf = (fault: DeployedFault): Kind =>
+const kindOf = (fault: DeployedFault): Kind =>
   Object.hasOwn(kinds, fault) ? kinds[fault] : ['container_down', 'does not work'];
 
 export const faultLabelOf = (fault: DeployedFault): string => kindOf(fault)[1];
+
+/** @param details What follows the words for the fault in the cause. */
+export function findingAbout(
+  node: string,
+  container: string,
+  services: readonly string[],
+  fault: DeployedFault,
+  details = '.',
+): ContainerFinding {
+  const [code, label] = kindOf(fault);
+  const cause = `${subjectOf(node, container, services)} ${label}${details}`;
+  return { code, severity: 'critical', node, container, services, label, cause };
+}
 
 /**
  * Returns undefined if the container works, or if the finding of its instance has the output of the failing check.
@@ -46,17 +59,12 @@ export function deployedFinding(
 ): ContainerFinding | undefined {
   const { name, fault, registeredAs } = container;
   if (fault === undefined || fault === 'check-failing') return undefined;
-  const [code, label] = kindOf(fault);
   const services = registeredAs.length > 0 ? registeredAs : (exit?.services ?? [deployedNameOf(container)]);
   const hasEndedSuccessfully = fault === 'exited' || (fault === 'restart-loop' && (exit ?? container).exitCode === 0);
   return {
-    code,
+    ...findingAbout(node, name, [deployedNameOf(container)], fault, detailsOf(container, exit, nowMs)),
     severity: isDeliberate(fault) ? 'warning' : 'critical',
-    node,
-    container: name,
     services,
-    label,
-    cause: `${subjectOf(node, name, [deployedNameOf(container)])} ${label}${detailsOf(container, exit, nowMs)}`,
     ...(fault === 'restart-loop' && factsOfLastExit(exit)),
     ...remedyOfFault(node, name, fault === 'restart-loop' && exit?.cause === 'out-of-memory' ? exit.cause : fault),
     ...(hasEndedSuccessfully && earlyExitGuess),

@@ -5,15 +5,7 @@
 import { formatGoDurationMs } from '../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../base/lib/index.ts';
-import {
-  endedRunOf,
-  estimateStarts,
-  isCompletedBatch,
-  type ReportedState,
-  signalOfExit,
-  stableRunMs,
-  trafficEndMs,
-} from '../../containers/index.ts';
+import { FastLoop, type ReportedState, signalOfExit, stableRunMs } from '../../containers/index.ts';
 import { containerName, isRunning } from '../container/container-facts.ts';
 import type { RegistratorOptions } from '../options/options.ts';
 import { runFactsOf } from '../engine/run-facts.ts';
@@ -65,64 +57,19 @@ const earlyStopRecheckMs = 200;
 
 export class ContainerLifecycle {
   readonly signals = new StopSignals();
-  /** The times of the most recent starts, oldest first. At most `flapCount` are kept. */
-  readonly #starts: number[] = [];
-  #startedAt = '';
-  /** Whether the current run is known not to be part of a restart loop. */
-  #isRunStable = false;
-  /** Whether the last run that has ended was successful. The starts up to it do not count as a loop. */
-  #hasCompletedBatch = false;
-  #restartCount = 0;
+  readonly loop = new FastLoop();
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
 
   /** Records an inspect response. Undefined means that the container was removed. */
   observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
     const state = inspect?.State;
-    if (inspect !== undefined && !isRunning(inspect))
-      this.#hasCompletedBatch = isCompletedBatch(endedRunOf(runFactsOf(inspect)));
-    if (inspect !== undefined && state?.Running === true) {
-      const startedAt = state.StartedAt ?? '';
-      const first = this.#startedAt === '';
-      if (startedAt !== this.#startedAt && (first || isRunning(inspect))) {
-        // The engine's restart count increases only for automatic restarts. If it has not increased, a user started the
-        // container, which ends any restart loop.
-        const restarts = first ? 0 : (inspect.RestartCount ?? 0) - this.#restartCount;
-        if (restarts <= 0 || this.#hasCompletedBatch) this.#starts.length = 0;
-        for (let i = 0; i < Math.max(1, restarts); i++) this.#starts.push(nowMs);
-        this.#addUnobservedStarts(inspect, nowMs, wallMs);
-        // While a container runs, `FinishedAt` is the end of its previous run.
-        const previousRunMs = Date.parse(state.FinishedAt ?? '') - Date.parse(this.#startedAt);
-        this.#isRunStable = restarts === 1 && previousRunMs >= stableRunMs;
-        this.#startedAt = startedAt;
-        this.#restartCount = inspect.RestartCount ?? 0;
-      } else if (state.Restarting === true) {
-        this.#addUnobservedStarts(inspect, nowMs, wallMs);
-      }
-      if (isRunning(inspect)) this.#endedAtMs = undefined;
-    } else {
-      this.#endedAtMs ??= nowMs;
-    }
+    const runs = inspect !== undefined && isRunning(inspect);
+    if (inspect !== undefined)
+      this.loop.observe(inspect, runs ? undefined : runFactsOf(inspect), policy, { monotonicMs: nowMs, wallMs });
+    if (runs) this.#endedAtMs = undefined;
+    else if (state?.Running !== true) this.#endedAtMs ??= nowMs;
     if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
-    while (this.#starts.length > policy.flapCount) this.#starts.shift();
-  }
-
-  /** Ends a restart loop for the current run. The earlier starts still count if the container exits again. */
-  markRunStable(): void {
-    this.#isRunStable = true;
-  }
-
-  #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
-    if (this.#hasCompletedBatch) return;
-    const estimated = estimateStarts(inspect, { monotonicMs: nowMs, wallMs });
-    if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
-  }
-
-  /**
-   * Returns whether all recorded starts are older than the restart loop window, so that this state can be discarded.
-   */
-  canBeDiscarded(policy: Policy, nowMs: number): boolean {
-    return this.#starts.every((start) => start + policy.flapWindowMs <= nowMs);
   }
 
   /**
@@ -139,7 +86,7 @@ export class ContainerLifecycle {
     const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
       if (inspect.State?.Paused === true) return { kind: 'present', note: stateNotePrefixes.paused };
-      const untilStableMs = this.#isRunStable ? 0 : (this.#starts.at(-1) ?? 0) + stableRunMs - nowMs;
+      const untilStableMs = this.loop.untilStableMs(nowMs);
       if (loop !== undefined && untilStableMs > 0) {
         const end = `when its checks pass or it has run for ${formatGoDurationMs(stableRunMs)}`;
         const note = withClearAdvice(loop.note, end, containerName(inspect));
@@ -162,7 +109,10 @@ export class ContainerLifecycle {
     // A container that waits for a restart is inspected repeatedly. A long wait shows that the container was already in
     // a restart loop before the registrator started.
     const mayBeLooping =
-      restarting && !this.#hasCompletedBatch && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
+      restarting &&
+      !this.loop.hasCompletedBatch &&
+      policy.flapCount > 0 &&
+      (inspect.RestartCount ?? 0) >= policy.flapCount;
     const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
       case 'always':
@@ -196,14 +146,14 @@ export class ContainerLifecycle {
     const finished = Date.parse(inspect?.State?.FinishedAt ?? '');
     // The engine reports year 1 for a container that has never exited.
     if (finished > 0) return Math.max(0, wallMs - finished);
-    return this.#startedAt === '' && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
+    return !this.loop.hasSeenStart && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
   }
 
   #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
-    const remainingMs = trafficEndMs(this.#starts, policy, isRestarting) - nowMs;
-    if (this.#hasCompletedBatch || remainingMs <= 0) return undefined;
+    const remainingMs = this.loop.remainingMs(policy, isRestarting, nowMs);
+    if (remainingMs <= 0) return undefined;
     const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
-    const note = `${stateNotePrefixes.restartLoop}: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
+    const note = `${stateNotePrefixes.restartLoop}: ${policy.flapCount} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
     return { note, recheckMs: remainingMs };
   }
 }

@@ -1,5 +1,6 @@
 // Tests why the ledger says that a container has exited, and which exits it lists.
 import { expect, test } from 'vitest';
+import type { Inspection } from '../../../../src/host/containers/index.ts';
 import { createRecorder } from '../../../helpers/components/container-recorder.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { PlayedHost, type Setup } from './played-host.ts';
@@ -130,7 +131,7 @@ test('kills for lack of memory are counted for an hour, and until the container 
   const exits = createRecorder(clock);
   const record = (Action: string): void =>
     exits.record({ Type: 'container', Action, Actor: { ID: 'a'.repeat(64), Attributes: {} }, time: 0, timeNano: '0' });
-  const kills = () => exits.historyOf('a'.repeat(12)).memoryKills;
+  const kills = () => exits.historyOf({ id: 'a'.repeat(12), state: 'running' } as Inspection).memoryKills;
   record('oom');
   await clock.advance(3_000_000);
   const { index } = exits;

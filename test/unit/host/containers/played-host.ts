@@ -87,8 +87,7 @@ export class PlayedHost {
     return assess({
       container,
       checks: [],
-      ending: this.recorder.endingOf(container),
-      ...this.recorder.historyOf(container.id),
+      ...this.recorder.historyOf(container),
       isAtProcessLimit: false,
       hasNeverPassed: false,
       hasNeverWorked: false,
