@@ -228,7 +228,7 @@ export class Ledger {
 
   historyOf(container: Inspection, now: Instant): RunHistory {
     const { exit, series = emptySeries, current, services = [] } = this.#entries.get(container.id) ?? {};
-    const isKnown = exit !== undefined && !this.#hasUnknownExit(container);
+    const isKnown = exit && !this.#hasUnknownExit(container) && now.monotonicMs >= listingPeriodOf(exit)[0];
     const isExpected = services.length > 0 && exit?.ending !== 'interrupted';
     const ending = isKnown ? exit.ending : container.deployment && this.#infer(container);
     const kills = current?.memoryKills?.filter((atMs) => now.wallMs - atMs < memoryKillsMs) ?? [];

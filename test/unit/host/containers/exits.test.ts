@@ -35,7 +35,9 @@ test.each([
 });
 
 test('a killed container is not listed while it may be part of docker rm -f', async () => {
-  expect(await play('kill 9, die 137, wait 1')).toEqual([]);
+  const host = await PlayedHost.play('kill 9, die 137, wait 1');
+  expect([host.exits, host.verdict.fault]).toEqual([[], undefined]);
+  expect((await host.play('wait 2')).verdict.fault).toBe('killed');
 });
 
 test.each(['start', "as a', start"])('"%s" ends the failure, and the exit expires an hour later', async (step) => {
