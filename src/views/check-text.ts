@@ -1,7 +1,6 @@
 /** Describes a health check in a few words. */
 import {
   awaitsResult,
-  checkAdviceIn,
   findTimeoutNote,
   httpBodyIn,
   httpRequestIn,
@@ -72,10 +71,8 @@ export function displayedOutput({ Status, Output }: Pick<HealthCheck, 'Status' |
 
 export const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);
 
-/** Returns the advice that the agent has added to a connection error. A response body or a command's output has none. */
-export function adviceOf({ Type, Output }: Pick<HealthCheck, 'Output' | 'Type'>): string | undefined {
-  return networkCheckTypes.has(Type) ? checkAdviceIn(Output) : undefined;
-}
+/** Returns the usual cause that the agent has named for a connection error. */
+export const adviceOf = ({ advice }: Partial<DetailedCheck>): string | undefined => advice;
 
 /** Returns the cause in a check's output as one line, with more context than a list has room for. */
 export function quoteOutput(check: DescribedCheck): string {

@@ -103,7 +103,7 @@ describe.skipIf(skip)('an agent with a real engine', () => {
         return found?.Checks.find(({ Status, Type }) => Status === 'passing' && Type === 'docker');
       },
     );
-    expect(check.Output).toContain('cheerful');
+    expect(check.Output).toBe('exit status 0');
     await engine.docker('rm', '-f', id);
     await instances('shop', 0);
   });

@@ -79,7 +79,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a restar
           allExecChecks(({ Output }) => Output.includes('connect to the Docker daemon')),
         );
         await engine.startDaemon();
-        await until('every check to run again', () => allExecChecks(({ Output }) => Output === 'ok\n'));
+        await until('every check to run again', () => allExecChecks(({ Output }) => Output === 'exit status 0'));
         await engine.run('--name', 'later', '-p', '7999:80', 'acme/one');
         await until('a new container', async () => (await agent.get('/v1/agent/service/host:later:80')).status === 200);
       };

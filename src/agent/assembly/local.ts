@@ -169,6 +169,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     logger,
     options: {
       nodeName: config.nodeName,
+      hasAcls: config.acl.enabled,
       scripts: { fromApi: config.enableRemoteScriptChecks, fromFiles: config.enableLocalScriptChecks },
       sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
     },

@@ -391,13 +391,14 @@ export class LocalState {
 
   /** Must be called while the check still has its previous status. */
   #updateDetails(entry: LocalCheck, status: string, result: ResultDetails): void {
-    const { hasResult = true, caveat, isStarting, privateOutput } = result;
+    const { hasResult = true, caveat, isStarting, advice, privateOutput } = result;
     const sinceMs = entry.check.Status === status ? entry.details.sinceMs : this.#clock.wallMs();
     const details: CheckDetails = {
       hasResult,
       ...(sinceMs !== undefined && { sinceMs }),
       ...(caveat && { caveat }),
       ...(isStarting && { isStarting }),
+      ...(advice && { advice }),
       ...(privateOutput && !this.#options.discardCheckOutput && { privateOutput }),
     };
     if (entry.check.Status === status && isDeepStrictEqual(details, entry.details)) return;

@@ -57,6 +57,8 @@ export interface PersistedCheckState {
   readonly expiresAtMs: number | undefined;
   /** Files of Consul and of version 0.10.0 have none. The private output is never stored. */
   readonly details?: Omit<CheckDetails, 'privateOutput'>;
+  /** Whether the output is known to have only the agent's own words. */
+  readonly isPrivate?: boolean;
 }
 
 export function encodeService({ service, token }: PersistedService): object {
@@ -177,7 +179,14 @@ export function encodeCheckState(id: string, state: PersistedCheckState): object
   // states of TTL checks and treats time 0 as expired.
   const Expires = Math.floor((state.expiresAtMs ?? 0) / 1000);
   const Details = state.details && encodeDetails(state.details);
-  return { CheckID: id, Output: state.output, Status: state.status, Expires, ...(Details && { Details }) };
+  return {
+    CheckID: id,
+    Output: state.output,
+    Status: state.status,
+    Expires,
+    ...(Details && { Details }),
+    ...(state.isPrivate && { IsPrivate: true }),
+  };
 }
 
 function encodeDetails({ hasResult, sinceMs, caveat, isStarting }: CheckDetails): object {
@@ -208,7 +217,16 @@ export function decodeCheckState(document: Document): { readonly id: string; rea
   const expires = Number(document['Expires']);
   const expiresAtMs = expires === 0 ? undefined : expires * 1000;
   const details = document['Details'] == null ? undefined : decodeDetails(object(document['Details']));
-  return { id, value: { status, output: text(document['Output']), expiresAtMs, ...(details && { details }) } };
+  return {
+    id,
+    value: {
+      status,
+      output: text(document['Output']),
+      expiresAtMs,
+      ...(details && { details }),
+      ...(document['IsPrivate'] === true && { isPrivate: true }),
+    },
+  };
 }
 
 export function object(value: unknown): Document {

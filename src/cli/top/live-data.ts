@@ -6,7 +6,7 @@ import { type AgentClient, UnexpectedResponseError } from '../../api-client/inde
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../base/interfaces/index.ts';
 import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../base/model/index.ts';
-import { failingContainersIn, readChangedReports } from '../../views/index.ts';
+import { checkDetailsIn, failingContainersIn, readChangedReports } from '../../views/index.ts';
 import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import { fetchReplacementReports } from '../shared/services/replacement-tasks.ts';
 import type { Cluster } from './listings.ts';
@@ -166,8 +166,9 @@ export async function watchCluster(
   let reports: readonly ReceivedHostReport[] = [];
   let view: HostReportsView | undefined;
   const publish = (): void => {
-    if (catalog !== undefined)
-      onCluster({ ...catalog, reports, failingContainers: failingContainersIn(reports, clock.wallMs()) });
+    if (catalog === undefined) return;
+    const failingChecks = catalog.failingChecks.map(checkDetailsIn(reports));
+    onCluster({ ...catalog, failingChecks, reports, failingContainers: failingContainersIn(reports, clock.wallMs()) });
   };
   const requestReports = (since: string): Promise<HostReportsView> =>
     read('/v1/internal/ui/hosts', { problems: true, containers: true, since });

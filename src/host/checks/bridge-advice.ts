@@ -1,5 +1,5 @@
 /** Adds the usual cause to a check that cannot connect because the agent runs in a container on a bridge. */
-import { isLoopback, isUnspecified, splitHostPort, withCheckAdvice } from '../../base/lib/index.ts';
+import { isLoopback, isUnspecified, splitHostPort } from '../../base/lib/index.ts';
 import type { CheckDefinition } from '../../base/model/index.ts';
 import type { CheckRunner, ConnectFailure } from './runner.ts';
 
@@ -19,14 +19,20 @@ export function withBridgeAdvice(runner: CheckRunner, definition: CheckDefinitio
     run: (report, signal, releaseSlot) =>
       runner.run(
         (result) => {
-          const advice = result.status === 'critical' ? adviceFor(host, result.connectFailure, bridge) : undefined;
-          report(advice === undefined ? result : { ...result, output: withCheckAdvice(result.output, advice) });
+          if (result.status !== 'critical') return report(result);
+          const advice = adviceFor(host, result.connectFailure, bridge);
+          if (advice === undefined) return report(result);
+          const { output, privateOutput } = result;
+          const complete = privateOutput && { privateOutput: withHint(privateOutput, advice) };
+          report({ ...result, output: withHint(output, advice), advice, ...complete });
         },
         signal,
         releaseSlot,
       ),
   };
 }
+
+const withHint = (output: string, advice: string): string => `${output}\nHint: ${advice}`;
 
 function targetHostOf({ http, tcp, udp, h2ping, grpc }: CheckDefinition): string | undefined {
   if (http) return URL.canParse(http) ? new URL(http).hostname.replaceAll(/[[\]]/g, '') : undefined;

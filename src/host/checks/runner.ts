@@ -13,12 +13,16 @@ interface Observation {
   readonly output: string;
   readonly connectFailure?: ConnectFailure | undefined;
   readonly caveat?: CheckCaveat;
+  readonly advice?: string;
+  /** The complete output of a private check. */
+  readonly privateOutput?: string;
 }
 
 /** A failure that applies at once, whatever the thresholds. Its script cannot start, or its container has ended. */
 interface FatalFailure {
   readonly status: 'fatal';
   readonly output: string;
+  readonly privateOutput?: string;
 }
 
 /** The run could not determine the target's health, so the check keeps its status. */
@@ -55,17 +59,20 @@ export interface CheckRunner {
   close?(): void;
 }
 
+interface ProgramExit {
+  readonly exitCode: number | null;
+  readonly signal?: string | null;
+}
+
+export const describeExit = ({ exitCode, signal }: ProgramExit): string =>
+  signal ? `terminated by ${signal}` : `exit status ${exitCode ?? 'unknown'}`;
+
 /**
  * Returns the result of a program that has ended: exit code 0 is passing, 1 is warning, and any other is critical.
  * A failure always has an output, so that readers of the catalog can tell it from a check that has not run.
  * @param statusOfOne The status for exit code 1.
  */
-export function resultOfExit(
-  { exitCode, signal }: { readonly exitCode: number | null; readonly signal?: string | null },
-  output: string,
-  statusOfOne: CheckStatus = 'warning',
-): CheckResult {
-  if (exitCode === 0) return { status: 'passing', output };
-  const ending = signal ? `terminated by ${signal}` : `exit status ${exitCode ?? 'unknown'}`;
-  return { status: exitCode === 1 ? statusOfOne : 'critical', output: output === '' ? ending : output };
+export function resultOfExit(exit: ProgramExit, output: string, statusOfOne: CheckStatus = 'warning'): CheckResult {
+  if (exit.exitCode === 0) return { status: 'passing', output };
+  return { status: exit.exitCode === 1 ? statusOfOne : 'critical', output: output || describeExit(exit) };
 }

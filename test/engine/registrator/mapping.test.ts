@@ -569,9 +569,9 @@ const rows: readonly Row[] = [
   {
     title: 'CHECK_SCRIPT runs in a shell, with $SERVICE_IP and $SERVICE_PORT replaced',
     run: '-p 8055:80 acme/one',
-    env: ['SERVICE_CHECK_SCRIPT=test $SERVICE_PORT -eq 8055 && echo "at $SERVICE_IP:$SERVICE_PORT"'],
+    env: ['SERVICE_CHECK_SCRIPT=test $SERVICE_PORT -eq 8055 && echo "at $SERVICE_IP:$SERVICE_PORT"; exit 2'],
     labels: { SERVICE_CHECK_INTERVAL: '1s' },
-    services: [{ name: 'one', at: 'host:8055', checks: [{ type: 'script', status: 'passing', output: 'at $AT' }] }],
+    services: [{ name: 'one', at: 'host:8055', checks: [{ type: 'script', status: 'critical', output: 'at $AT' }] }],
   },
   {
     title: 'CHECK_TTL creates a TTL check, and CHECK_INITIAL_STATUS sets its first status',
@@ -659,8 +659,8 @@ const rows: readonly Row[] = [
   {
     title: 'CHECK_DOCKER runs inside the container, and its output includes stderr',
     run: '-p 8066:80 acme/one',
-    env: ['SERVICE_CHECK_DOCKER=cat /www/health; echo on-stderr >&2', 'SERVICE_CHECK_INTERVAL=1s'],
-    services: [{ name: 'one', at: 'host:8066', checks: [{ type: 'docker', status: 'passing', output: 'on-stderr' }] }],
+    env: ['SERVICE_CHECK_DOCKER=cat /www/health; echo on-stderr >&2; exit 2', 'SERVICE_CHECK_INTERVAL=1s'],
+    services: [{ name: 'one', at: 'host:8066', checks: [{ type: 'docker', status: 'critical', output: 'on-stderr' }] }],
   },
   {
     title: 'CHECK_DOCKER runs a command that starts with an assignment or a negation',
@@ -711,7 +711,7 @@ const rows: readonly Row[] = [
   {
     title: 'the HEALTHCHECK of the image is a check of the service',
     run: '-p 8069:80 acme/health',
-    services: [{ name: 'health', at: 'host:8069', checks: [{ type: 'ttl', status: 'passing', output: 'well' }] }],
+    services: [{ name: 'health', at: 'host:8069', checks: [{ type: 'ttl', status: 'passing', output: 'healthy' }] }],
   },
   {
     title: 'with SERVICE_CHECK_HEALTH=false, the HEALTHCHECK of the image creates no check',

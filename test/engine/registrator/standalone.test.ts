@@ -307,7 +307,7 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     await waitUntil('one critical check', async () => {
       const { json } = await agent.get('/v1/agent/checks');
       const checks = Object.values(json as Record<string, { Status: string; Output: string }>);
-      return checks.some(({ Status, Output }) => Status === 'critical' && Output.includes('sick'));
+      return checks.some(({ Status, Output }) => Status === 'critical' && Output === 'unhealthy: exit status 1');
     });
   });
 

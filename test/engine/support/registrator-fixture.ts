@@ -7,6 +7,9 @@ import { connect } from 'node:net';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { decode, streamEncode } from 'dns-packet';
+import type { HealthCheck } from '../../../src/base/model/index.ts';
+import type { RegistratorView } from '../../../src/http/index.ts';
+import { withCheckDetails } from '../../../src/views/index.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { startEngine, type TestEngine } from '../../helpers/engine/dockerd.ts';
@@ -44,13 +47,6 @@ interface AgentService {
   readonly Tags: readonly string[];
   readonly Meta: Readonly<Record<string, string>>;
   readonly TaggedAddresses?: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
-}
-
-interface AgentCheck {
-  readonly ServiceID: string;
-  readonly Type: string;
-  readonly Status: string;
-  readonly Output: string;
 }
 
 /** One container of `portolan registrator explain -format=json`. */
@@ -131,9 +127,19 @@ export class RegistratorFixture {
 
   async checks(serviceId: string): Promise<readonly ObservedCheck[]> {
     const { json } = await this.agent.get('/v1/agent/checks');
-    return Object.values(json as Record<string, AgentCheck>)
-      .filter(({ ServiceID }) => ServiceID === serviceId)
-      .map(({ Type, Status, Output }) => ({ type: Type, status: Status, output: Output }));
+    const own = Object.values(json as Record<string, HealthCheck>).filter(({ ServiceID }) => ServiceID === serviceId);
+    // Only the registration details have what a failed command has printed.
+    const hasFailedCommand = own.some(
+      ({ Type, Status }) => ['docker', 'script'].includes(Type) && Status !== 'passing',
+    );
+    const view = hasFailedCommand
+      ? ((await this.agent.get('/v1/agent/registrator')).json as RegistratorView)
+      : undefined;
+    return withCheckDetails(own, view?.checks).map(({ Type, Status, Output }) => ({
+      type: Type,
+      status: Status,
+      output: Output,
+    }));
   }
 
   /** Returns the `address:port` of every instance in DNS. It uses TCP to avoid truncation. */

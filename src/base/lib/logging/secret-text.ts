@@ -37,7 +37,7 @@ const jsonField = { name: /(?<=^|["\ufffd]|<hidden>)([\w-]+)\\*"\s*:\s*\\*"/g, v
 const jsonFieldName = /(?:^|")([\w-]+)\\*$/;
 
 /** A quick pre-check. The `patterns` run only on values that contain one of these words, which most do not. */
-const suspicious = /token|secret|passw|authorization|bearer|\/v1\/acl\/|@(?:tcp|unix)\(|mysql|mariadb/i;
+const suspicious = /token|secret|passw|authorization|bearer|\/v1\/acl\/|@(?:tcp|unix)\(|mysql|mariadb|-cli |curl /i;
 
 const bearerToken = /(\bBearer )[\w.~+/=-]{8,}/g;
 
@@ -52,6 +52,9 @@ const patterns: readonly RegExp[] = [
   /((?<![\w.:-])[\w.-]{1,64}:)[^\s"]{1,256}?(?=@(?:tcp|unix)\()/g,
   // MySQL's clients take the password directly after `-p`.
   /(\b(?:mysql|mariadb)(?:-?admin|-?dump)?(?: [^\s"]{1,64}){0,8}? -p)[^\s"]+/g,
+  // A script with `set -x` prints its commands.
+  /(\b(?:redis|valkey|keydb)-cli(?: [^\s"]{1,64}){0,8}? (?:-a|--pass) )(?:'[^']*'?|[^\s"]+)/g,
+  /(\bcurl(?: [^\s"]{1,256}){0,8}? (?:-[a-zA-Z]{0,8}u ?|--user )'?[^\s":]{0,64}:)[^\s"]+/g,
   // The legacy ACL API has the secret in its path.
   /(\/v1\/acl\/(?:info|clone|destroy|update|create)\/)[^?\s"]+/g,
   // Users give the secret by mistake where the path needs an accessor.
@@ -73,7 +76,7 @@ export function withoutSecrets(text: string, known: readonly string[]): string {
   return redact(text, known, contextRules);
 }
 
-/** Redacts a text that callers with few permissions can read, such as a HEALTHCHECK's output or the cause of a problem. */
+/** Redacts a text that callers with few permissions can read, such as the private output of a check or the cause of a problem. */
 export function redactPublishedText(text: string, known: readonly string[] = []): string {
   return redact(text, known, [findArguments, ...contextRules]);
 }
@@ -104,7 +107,7 @@ interface Search {
   readonly isInFreeText: boolean;
 }
 
-/** Each range lies within one value, so that JSON stays valid. */
+/** Each range lies within one value, so that the cause in another one stays visible. */
 function searchJson(text: string, kind: NameKind, search: Search): readonly TextRange[] {
   return valuesOfJson(text, kind).flatMap((value) =>
     findInPart(text, value, (content) => searchValue(content, value, search)),
@@ -125,12 +128,7 @@ function searchFreeText(text: string, outer: Search): readonly TextRange[] {
 
 function searchValue(content: string, { name = '', kind, isNumber }: JsonValue, search: Search): readonly TextRange[] {
   const whole = { start: 0, end: content.length };
-  if (isNumber) {
-    // Only the outermost document can take quotes without escapes.
-    return isNumericPassword(name, content)
-      ? [{ ...whole, replacement: search.level === 0 ? `"${hidden}"` : 'null' }]
-      : [];
-  }
+  if (isNumber) return isNumericPassword(name, content) ? [whole] : [];
   // In free text, `jsonField` applies the same rule.
   const simpleName = search.isInFreeText ? '' : (jsonFieldName.exec(name)?.[1] ?? '');
   if (content !== '' && isSecretSetting(simpleName) && !isStatus(simpleName, content)) return [whole];

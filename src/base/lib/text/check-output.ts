@@ -46,16 +46,6 @@ export function connectOutput(protocol: 'TCP' | 'TCP+TLS' | 'UDP', target: strin
 
 export const isTcpSuccessOutput = (output: string): boolean => /^TCP connect \S+: Success/.test(output);
 
-const advicePrefix = '\nHint: ';
-
-/** Appends the agent's advice to the error of a network check. */
-export const withCheckAdvice = (output: string, advice: string): string => `${output}${advicePrefix}${advice}`;
-
-/** The body of a response is the target's own text, so it contains no advice. */
-export function checkAdviceIn(output: string): string | undefined {
-  return isHttpResponseOutput(output) ? undefined : output.split(advicePrefix)[1];
-}
-
 /** @param duration The timeout in Go's format. */
 export const timeoutNote = (duration: string): string => `Timed out (${duration}) running check`;
 

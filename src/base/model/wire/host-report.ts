@@ -120,6 +120,7 @@ export const reportedCheck = record<ReportedCheck>({
     }),
   ),
   isStarting: optOmitEmpty(bool),
+  advice: optOmitEmpty(str),
   privateOutput: optOmitEmpty(str),
 });
 

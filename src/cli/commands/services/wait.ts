@@ -3,7 +3,7 @@ import { SystemClock } from '../../../platform/system-clock.ts';
 import { CliError, command } from '../../command.ts';
 import { printable } from '../../host-view/index.ts';
 import { clientFlags } from '../../shared-flags.ts';
-import { containerObstacle, serviceObstacle } from '../../shared/services/obstacles.ts';
+import { containerObstacle, explainServiceObstacle, serviceObstacle } from '../../shared/services/obstacles.ts';
 import { pollUntilClear, readInstances } from '../../shared/services/service-health.ts';
 
 /** The default timeout, in ms. It covers the start of a database, and Docker's default HEALTHCHECK interval. */
@@ -49,14 +49,24 @@ export const wait = command({
       throw new CliError('-min-healthy needs a service name');
 
     const agent = client();
+    /** Set if the last obstacle is that of a service. The reports are read only once, after the timeout. */
+    let explain: (() => Promise<string | undefined>) | undefined;
     const reason = await pollUntilClear(new SystemClock(), timeoutMs, async (signal) => {
+      explain = undefined;
       let obstacle: string | undefined;
       for (const reference of containers) obstacle ??= await containerObstacle(agent, reference, signal);
-      for (const name of args) obstacle ??= serviceObstacle(name, await readInstances(agent, name, signal), minimum);
+      for (const name of args) {
+        if (obstacle !== undefined) break;
+        const instances = await readInstances(agent, name, signal);
+        obstacle = serviceObstacle(name, instances, minimum);
+        if (obstacle !== undefined) explain = () => explainServiceObstacle(agent, name, instances, minimum);
+      }
       return obstacle;
     });
     if (reason !== undefined)
-      throw new CliError(`Timed out after ${formatGoDurationMs(timeoutMs)}: ${printable(reason)}`);
+      throw new CliError(
+        `Timed out after ${formatGoDurationMs(timeoutMs)}: ${printable((await explain?.()) ?? reason)}`,
+      );
     out(`Passing: ${targets.join(', ')}`);
     return 0;
   },

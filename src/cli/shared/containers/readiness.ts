@@ -63,7 +63,8 @@ interface Assessment extends Readiness {
   readonly passingRuns?: readonly PassingRun[];
 }
 
-type AssessedContainer = ContainerExplanation & Required<Pick<ContainerExplanation, 'run' | 'verdict'>>;
+type AssessedContainer = ContainerExplanation &
+  Required<Pick<ContainerExplanation, 'run' | 'verdict'>> & { readonly checkDetails: RegistratorView['checks'] };
 
 /** Returns as soon as the result is final, or after the timeout. A stable time that has begun by then is completed. */
 export async function awaitReadiness(
@@ -120,11 +121,11 @@ async function readinessOfAll(
 /** The agent may not yet have had the events of the deployment's last command, so it is told to ask Docker. */
 async function readContainer(agent: AgentClient, name: string, signal: AbortSignal): Promise<AssessedContainer> {
   const options = { query: { fresh: true }, signal };
-  const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${name}`, options);
+  const { engines, checks } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${name}`, options);
   const [container] = engines.flatMap(({ containers }) => containers);
   if (container?.run === undefined || container.verdict === undefined)
     throw new Error(engines[0]?.error ?? `the agent has no verdict on ${name}`);
-  return { ...container, run: container.run, verdict: container.verdict };
+  return { ...container, run: container.run, verdict: container.verdict, checkDetails: checks };
 }
 
 /** Returns undefined if the result depends on the container's services. */
@@ -155,11 +156,11 @@ async function readinessByChecks(
   { condition, stableMs, tolerance }: Requirement,
   signal: AbortSignal,
 ): Promise<Assessment> {
-  const { name, services, verdict } = container;
+  const { name, services, verdict, checkDetails } = container;
   if (services.length > 0 || condition === 'registered') {
     const acceptsWarning = tolerance !== undefined && !verdict.hasNeverPassed;
     const registered = servicesOf(container, await listAgentServices(agent, signal));
-    const obstacle = await registrationObstacle(agent, registered, signal, { acceptsWarning });
+    const obstacle = await registrationObstacle(agent, { ...registered, checkDetails }, signal, { acceptsWarning });
     if (obstacle !== undefined) return { word: 'waiting', reason: obstacle };
   }
   if (isBroken(verdict)) {

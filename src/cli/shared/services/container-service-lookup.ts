@@ -25,6 +25,8 @@ export interface ContainerServices {
   readonly isStopped: boolean;
   /** Why the container has no services, if it has none. */
   readonly skipReason: string;
+  /** Undefined unless the token has `agent:read`. */
+  readonly checkDetails?: RegistratorView['checks'];
 }
 
 export async function listAgentServices(agent: AgentClient, signal?: AbortSignal): Promise<readonly NodeService[]> {
@@ -47,12 +49,13 @@ export async function findContainerServices(
   listed: readonly NodeService[],
   signal?: AbortSignal,
 ): Promise<ContainerServices | undefined> {
-  const containers = await explainContainer(agent, reference, signal);
+  const view = await explainContainer(agent, reference, signal);
+  const containers = view?.engines.flatMap((engine) => engine.containers) ?? [];
   const ids = containers.length > 0 ? containers.map(({ id }) => id) : containerIdsIn(listed, reference);
   if (ids.length === 0) return undefined;
   if (ids.length > 1) throw new Error(`several containers match; use one of the IDs ${ids.join(', ')}`);
   const [container = { id: ids[0]!, name: reference }] = containers;
-  return servicesOf(container, listed);
+  return { ...servicesOf(container, listed), checkDetails: view?.checks };
 }
 
 /** @param container Only its ID and name are known if the agent has no registrator. */
@@ -77,12 +80,11 @@ async function explainContainer(
   agent: AgentClient,
   reference: string,
   signal?: AbortSignal,
-): Promise<readonly ContainerExplanation[]> {
+): Promise<RegistratorView | undefined> {
   try {
-    const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${reference}`, { signal });
-    return engines.flatMap(({ containers }) => containers);
+    return await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${reference}`, { signal });
   } catch (error) {
-    if (error instanceof UnexpectedResponseError && [403, 404].includes(error.status)) return [];
+    if (error instanceof UnexpectedResponseError && [403, 404].includes(error.status)) return undefined;
     throw error;
   }
 }

@@ -9,8 +9,11 @@ import {
   portWaitIn,
   sortChecks,
   summarizeOutput,
+  withCheckDetails,
   withoutUnusedPorts,
+  withReportedChecks,
 } from '../../../views/index.ts';
+import { readCheckReports } from './check-reports.ts';
 import {
   containerOf,
   type ContainerServices,
@@ -28,6 +31,18 @@ export function serviceObstacle(name: string, instances: readonly HealthEntry[],
   const failing = instances.find((each) => blockingCheckOf(each) !== undefined);
   const summary = `the service ${name} has ${count(passing, 'passing instance')} and needs ${minimum}`;
   return failing === undefined ? summary : `${summary}; ${describeCheck(failing, blockingCheckOf(failing)!)}`;
+}
+
+/** Like {@link serviceObstacle}, but it also reads what only the instances' agents know about their checks. */
+export async function explainServiceObstacle(
+  agent: AgentClient,
+  name: string,
+  instances: readonly HealthEntry[],
+  minimum: number,
+): Promise<string | undefined> {
+  const isFailing = instances.some((each) => blockingCheckOf(each) !== undefined);
+  const reports = isFailing ? await readCheckReports(agent, name) : [];
+  return serviceObstacle(name, withReportedChecks(instances, reports), minimum);
 }
 
 export async function containerObstacle(
@@ -54,7 +69,8 @@ export async function registrationObstacle(
     const instances = await readInstances(agent, name, signal);
     const own = instances.find(({ Service }) => Service.ID === ID && containerOf(Service).startsWith(id));
     if (own === undefined) return `the catalog does not list ${ID}, or the ACL token cannot read its node`;
-    const check = blockingCheckOf({ ...own, Checks: withoutUnusedPorts(own.Checks) }, acceptsWarning);
+    const checks = withCheckDetails(own.Checks, container.checkDetails);
+    const check = blockingCheckOf({ ...own, Checks: withoutUnusedPorts(checks) }, acceptsWarning);
     if (check !== undefined) return `${describeCheck(own, check)}${unusedPortHint(check, own.Service, services)}`;
   }
   return undefined;

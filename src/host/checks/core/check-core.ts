@@ -101,13 +101,13 @@ export class CheckCore {
   }
 
   #onResult(run: RunResult, nowMs: number): readonly CheckAction[] {
-    const { status, output } = run.result;
+    const { status } = run.result;
     // The pause may have caused the failure.
     if (status !== 'passing' && (this.#isPaused || this.#phase.kind === 'running-after-pause')) return [];
     const isSuccess = status === 'passing' || status === 'warning';
     const isAdditional = this.#firstRegularMs !== undefined;
     const stage = isAdditional || this.#retryPausesMs.length > 0 ? 'early' : 'regular';
-    if (isAdditional && !isSuccess) return [this.#rules.applyAdditionalFailure(output)];
+    if (isAdditional && !isSuccess) return [this.#rules.applyAdditionalFailure(run.result)];
     if (status !== 'outage' && status !== 'blocked') this.#hasPassed = isSuccess;
     return [this.#rules.apply(run, stage, nowMs)];
   }

@@ -9,7 +9,14 @@ import { Thresholds } from './thresholds.ts';
 /** How long a check keeps its status while its runs are blocked, in ms. It outlasts most copies and commits of a container. */
 const blockedMsMax = 600_000;
 
-type Outcome = Pick<StatusReport, 'output' | 'caveat' | 'privateOutput'>;
+type Outcome = Pick<StatusReport, 'output' | 'caveat' | 'advice' | 'privateOutput'>;
+
+const outcomeOf = ({ output, caveat, advice, privateOutput }: Outcome): Outcome => ({
+  output,
+  ...(caveat && { caveat }),
+  ...(advice && { advice }),
+  ...(privateOutput && { privateOutput }),
+});
 
 export class StatusRules {
   readonly #initialStatus: CheckStatus;
@@ -39,9 +46,12 @@ export class StatusRules {
   }
 
   /** The failure does not count towards the thresholds. */
-  applyAdditionalFailure(output: string): CheckAction {
+  applyAdditionalFailure(result: Outcome): CheckAction {
     this.#status = 'critical';
-    return { kind: 'publish', report: { status: 'critical', output, basis: 'no-evidence', stage: 'early' } };
+    return {
+      kind: 'publish',
+      report: { status: 'critical', ...outcomeOf(result), basis: 'no-evidence', stage: 'early' },
+    };
   }
 
   apply({ result, startedMs, startedWallMs }: RunResult, stage: StatusReport['stage'], nowMs: number): CheckAction {
@@ -61,9 +71,7 @@ export class StatusRules {
 
   #publishResult(status: CheckStatus, result: Outcome, stage: StatusReport['stage']): CheckAction {
     this.#status = status;
-    const { output, caveat, privateOutput } = result;
-    const details = { ...(caveat && { caveat }), ...(privateOutput !== undefined && { privateOutput }) };
-    return { kind: 'publish', report: { status, output, ...details, basis: 'result', stage } };
+    return { kind: 'publish', report: { status, ...outcomeOf(result), basis: 'result', stage } };
   }
 
   #withoutEvidence({ status: cause, output }: NoEvidence, sinceMs: number): Outcome & Pick<StatusReport, 'status'> {

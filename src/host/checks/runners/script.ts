@@ -1,7 +1,8 @@
 /** Script checks run a program on the host, without a shell. */
 import type { ProcessRunner } from '../../../base/interfaces/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
-import { resultOfExit, type CheckRunner } from '../runner.ts';
+import { summarized } from '../private-output.ts';
+import { describeExit, resultOfExit, type CheckRunner } from '../runner.ts';
 
 /** The default timeout, in ms. */
 export const scriptTimeoutMsDefault = 30_000;
@@ -11,8 +12,11 @@ export function scriptRunner(options: {
   readonly timeoutMs: number;
   readonly outputBytesMax: number;
   readonly processRunner: ProcessRunner;
+  /** Whether the output has only the agent's own words. */
+  readonly isPrivate?: boolean;
 }): CheckRunner {
   const { argv, timeoutMs, outputBytesMax, processRunner } = options;
+  const withSummary: typeof summarized = options.isPrivate === true ? summarized : (result) => result;
   return {
     async run(report, signal) {
       let reported = false;
@@ -24,15 +28,17 @@ export function scriptRunner(options: {
         onTimeout: (output) => {
           reported = true;
           const text = Buffer.from(output).toString('utf8');
-          report({ status: 'critical', output: timeoutOutput(timeoutMs, text) });
+          const timeout = { status: 'critical', output: timeoutOutput(timeoutMs, text) } as const;
+          report(withSummary(timeout, timeoutOutput(timeoutMs, ''), text.trim() !== ''));
         },
       });
       if (reported) return;
       if (result.startError !== undefined) {
-        report({ status: 'fatal', output: result.startError });
+        report(withSummary({ status: 'fatal', output: result.startError }, 'the command could not be started'));
         return;
       }
-      report(resultOfExit(result, programOutput(result.output, result.outputBytesTotal)));
+      const output = programOutput(result.output, result.outputBytesTotal);
+      report(withSummary(resultOfExit(result, output), describeExit(result), output.trim() !== ''));
     },
   };
 }

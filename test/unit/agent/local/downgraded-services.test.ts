@@ -3,7 +3,13 @@ import { describe, expect, test, vi } from 'vitest';
 import { isDowngraded, withOwnResult } from '../../../../src/base/lib/index.ts';
 import { serviceObstacle } from '../../../../src/cli/shared/services/obstacles.ts';
 import type { RegistratorOptions } from '../../../../src/host/registrator/index.ts';
-import { findingsOf, healthOf, isPassingRow, reportedHostView } from '../../../../src/views/index.ts';
+import {
+  findingsOf,
+  healthOf,
+  isPassingRow,
+  reportedHostView,
+  withReportedChecks,
+} from '../../../../src/views/index.ts';
 import { agentOnHost, propagationMs } from '../../../helpers/components/agent-on-host.ts';
 import { routedByFabio } from '../../../helpers/fabio-rule.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
@@ -20,7 +26,8 @@ const target = { Datacenter: 'dc1', Node: 'reghost' };
 async function setUp({ labels, ...spec }: Partial<FakeContainerSpec> = {}, options: Partial<RegistratorOptions> = {}) {
   const statusChanges: string[] = [];
   const host = await agentOnHost(options, undefined, (event) => {
-    if (event.kind === 'turned') statusChanges.push(`${event.check.CheckID} ${event.check.Status}`);
+    if (event.kind === 'turned' && event.before.Status !== event.check.Status)
+      statusChanges.push(`${event.check.CheckID} ${event.check.Status}`);
   });
   const { caller } = host.server;
   const command = { exitCode: 0, output: 'well' };
@@ -115,7 +122,7 @@ describe('an instance has no route', () => {
     const { engine, id, routedAfter, listed } = await setUp({ healthcheck });
     engine.setHealth(id, 'unhealthy', 'no database');
     expect(await routedAfter()).toEqual([second]);
-    expect((await listed(`service:${first}:health`)).Output).toContain('no database');
+    expect((await listed(`service:${first}:health`)).Output).toContain('unhealthy: exit status 1');
     engine.setHealth(id, 'healthy');
     expect(await routedAfter()).toEqual([first, second]);
   });
@@ -196,7 +203,7 @@ describe('a downgraded check', () => {
     const { engine, id, routedAfter, listed, state, statusChanges } = await setUp();
     engine.pause(id);
     await routedAfter();
-    const own = { Status: 'passing', Output: 'well' };
+    const own = { Status: 'passing', Output: 'exit status 0' };
     expect(await listed()).toMatchObject({ Status: 'warning', Output: expect.stringMatching(/^This check passes/) });
     expect(withOwnResult(await listed())).toMatchObject(own);
     expect(state.checks.get(`service:${first}`)!.check).toMatchObject(own);
@@ -211,7 +218,7 @@ describe('a downgraded check', () => {
     expect(isDowngraded(await listed())).toBe(true);
     Object.assign(command, { exitCode: 2, output: 'sick' });
     await routedAfter(intervalMs);
-    expect(await listed()).toMatchObject({ Status: 'critical', Output: 'sick' });
+    expect(await listed()).toMatchObject({ Status: 'critical', Output: expect.stringMatching(/^exit status 2/) });
     const removal = vi.spyOn(state, 'removeService');
     await routedAfter(2 * minuteMs);
     expect(removal).toHaveBeenCalledWith(first);
@@ -295,12 +302,13 @@ describe('the readers of the catalog', () => {
     const host = await setUp({ healthcheck });
     host.engine.setHealth(host.id, 'unhealthy', 'no database');
     await host.routedAfter();
-    const instances = await instancesOf(host, 'web');
+    const reports = [{ node: 'reghost', checks: host.state.reportedChecks() }];
+    const instances = withReportedChecks(await instancesOf(host, 'web'), reports);
     const { Service, Checks } = instances[0]!;
     expect(healthOf(Checks)).toMatchObject({ label: 'critical', line: 'no database' });
     expect(serviceObstacle('web', instances, 2)).toContain('"Docker HEALTHCHECK" is critical: no database');
     const { rows } = reportedHostView({ Address: '', Services: [Service], Checks }, undefined, { nowMs: 0 });
-    expect(rows[0]!.checks).toContainEqual(expect.objectContaining({ Status: 'passing', Output: 'well' }));
+    expect(rows[0]!.checks).toContainEqual(expect.objectContaining({ Status: 'passing', Output: 'exit status 0' }));
   });
 
   test('see no failure in an unused port', async () => {

@@ -26,6 +26,7 @@ export function build(
   files: MemoryFiles,
   scripts = { fromApi: false, fromFiles: true },
   targets: Partial<Pick<ChecksDeps, 'processRunner' | 'engines'>> = {},
+  discardCheckOutput = false,
 ) {
   const random = new SeededRandom(3);
   const store = new StateStore();
@@ -48,7 +49,7 @@ export function build(
   const state = new LocalState({
     clock,
     random,
-    options: { checkUpdateIntervalMs: 0, discardCheckOutput: false },
+    options: { checkUpdateIntervalMs: 0, discardCheckOutput },
     onDirty: () => holder.sync?.(),
   });
   const caller: NamedCaller = server.caller;

@@ -1,4 +1,4 @@
-// Scripts parse the published output of a HEALTHCHECK, so its redaction must leave valid JSON and the components' states.
+// A health endpoint's JSON names the cause beside its secrets, so the redaction must leave the other values and the states.
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { redactPublishedText } from '../../../../src/base/lib/index.ts';

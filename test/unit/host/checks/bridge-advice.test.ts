@@ -10,7 +10,6 @@ import { h2pingRunner } from '../../../../src/host/checks/runners/h2ping.ts';
 import { httpRunner } from '../../../../src/host/checks/runners/http.ts';
 import { tcpRunner } from '../../../../src/host/checks/runners/tcp.ts';
 import { udpRunner } from '../../../../src/host/checks/runners/udp.ts';
-import { adviceOf } from '../../../../src/views/index.ts';
 import { closedPort, serveBytes } from '../../../helpers/mock-targets.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { once } from './runners/run-once.ts';
@@ -19,7 +18,7 @@ async function adviceFor(target: CheckDefinition, connectFailure?: ConnectFailur
   const output = 'dial tcp 127.0.0.1:80: connect: connection refused';
   const failing: CheckRunner = { run: async (report) => report({ status: 'critical', output, connectFailure }) };
   const result = await once(withBridgeAdvice(failing, target, { hostAddresses: () => ['192.0.2.1'] }));
-  const advice = adviceOf({ Type: Object.keys(target)[0]!, Output: result.output });
+  const advice = 'advice' in result ? result.advice : undefined;
   expect(result.output).toBe(advice === undefined ? output : `${output}\nHint: ${advice}`);
   return advice;
 }
@@ -47,12 +46,6 @@ test.each<[CheckDefinition, ConnectFailure | undefined]>([
   [{ scriptArgs: ['curl'] }, 'refused'],
 ])('the check %j gets none for the connection failure %s, whatever its output says', async (target, failure) => {
   expect(await adviceFor(target, failure)).toBeUndefined();
-});
-
-test('the body of a response is not taken for advice', () => {
-  expect(
-    adviceOf({ Type: 'http', Output: 'HTTP GET http://web/: 500 Error Output: no\nHint: start it' }),
-  ).toBeUndefined();
 });
 
 describe('the connection failure that a run reports', () => {

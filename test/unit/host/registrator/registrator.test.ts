@@ -783,7 +783,7 @@ describe('updates of the check that mirrors a HEALTHCHECK', () => {
     expect(h.check(web, 'health')?.status).toBe('critical');
     h.engine.setHealth(id, 'healthy', 'fine');
     await h.settle();
-    expect(h.check(web, 'health')).toMatchObject({ status: 'passing', output: 'fine' });
+    expect(h.check(web, 'health')).toMatchObject({ status: 'passing', output: 'healthy' });
     expect(h.backend.writes.filter((line) => line.startsWith('register'))).toHaveLength(1);
     const before = h.backend.writes.length;
     await h.settle(managedCheckTtlMs);

@@ -2,6 +2,9 @@
  * Mirrors a container's HEALTHCHECK as a check of its services. The health is unknown until the first probe, which runs
  * one interval (or start interval, if set) after the start. If that wait is long, the check's output explains how to
  * keep the service discoverable in the meantime.
+ *
+ * Docker shows what a probe prints only to users of its socket, but every caller can read the catalog. The output
+ * therefore has only the registrator's own words, and the text of a failure is a detail that only the agent stores.
  */
 import { formatGoDurationMs } from '../../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
@@ -24,9 +27,8 @@ const outputPollMsMin = 5_000;
 /** The same limit for a container whose status can change without an event, in ms, if its interval is that short. */
 const statusPollMsMin = 1_000;
 
-/** The size of a probe's output that leaves room for a note, in bytes. `checks.ts` cuts an output at 3,900. */
-const notedOutputBytesMax = 3_800;
-
+/** Matches the reports of Docker and Podman about a probe that took too long. */
+const timeoutPattern = /exceeded timeout/;
 const healthUndecidedNote = 'the HEALTHCHECK has no result yet';
 const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
@@ -64,13 +66,20 @@ export function mirrorHealth(
 ): MirroredHealth {
   const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'stops mirroring the HEALTHCHECK');
   const decision = { because: "the container's HEALTHCHECK", set: [off] };
-  const printed = state?.Health?.Log?.at(-1)?.Output?.trim();
-  // Docker shows this output only to users of its socket, but the catalog shows it to every caller.
-  const last = printed === undefined ? undefined : redactPublishedText(printed);
   if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
   const healthStatus = state.Health?.Status;
-  if (healthStatus === 'healthy') return { status: 'passing', output: last ?? 'healthy', decision, notes: [] };
-  if (healthStatus === 'unhealthy') return { status: 'critical', output: last || 'unhealthy', decision, notes: [] };
+  if (healthStatus === 'healthy') return { status: 'passing', output: 'healthy', decision, notes: [] };
+  const probe = state.Health?.Log?.at(-1);
+  const printed = probe?.Output?.trim() ?? '';
+  const text = printed === '' ? {} : { privateOutput: redactPublishedText(printed) };
+  if (healthStatus === 'unhealthy')
+    return {
+      status: 'critical',
+      output: describeFailure(probe?.ExitCode, printed),
+      details: text,
+      decision,
+      notes: [],
+    };
 
   const startingVariable = applied.nonEmpty('check_health_starting');
   const given = healthStartingStatuses.find((status) => status === startingVariable?.value.toLowerCase());
@@ -93,8 +102,8 @@ export function mirrorHealth(
         `${startingSetting.name}=passing ${startingSetting.effect}`;
   return {
     status,
-    output: last !== undefined && status === 'critical' ? withStartingNote(last) : (last ?? output),
-    details: { isStarting: true, hasResult: last !== undefined },
+    output: probe === undefined ? output : healthStartingNote,
+    details: { isStarting: true, hasResult: probe !== undefined, ...(status !== 'passing' && text) },
     decision: {
       because: output,
       set: [startingSetting, flagSetting('healthStarting', 'passing', 'does the same for all containers'), off],
@@ -103,9 +112,9 @@ export function mirrorHealth(
   };
 }
 
-function withStartingNote(printed: string): string {
-  if (printed === '') return healthStartingNote;
-  const bytes = Buffer.from(printed);
-  const kept = bytes.length > notedOutputBytesMax ? `${bytes.toString('utf8', 0, notedOutputBytesMax)}...` : printed;
-  return `${kept}\n${healthStartingNote}`;
+/** Docker reports -1 for a probe that it has ended or could not start. ECS reports no code. */
+function describeFailure(exitCode = 0, printed = ''): string {
+  if (exitCode === 0) return 'unhealthy';
+  if (exitCode > 0) return `unhealthy: exit status ${exitCode}`;
+  return `unhealthy: the probe ${timeoutPattern.test(printed) ? 'timed out' : 'could not run'}`;
 }

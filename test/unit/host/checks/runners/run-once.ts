@@ -6,6 +6,6 @@ export async function once(runner: CheckRunner, signal = new AbortController().s
   const results: CheckResult[] = [];
   await runner.run((result) => results.push(result), signal);
   expect(results).toHaveLength(1);
-  const { status, output } = results[0]!;
-  return { status, output };
+  const { connectFailure: _, ...published } = results[0] as CheckResult & { readonly connectFailure?: unknown };
+  return published;
 }

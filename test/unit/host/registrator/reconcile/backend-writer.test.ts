@@ -40,7 +40,7 @@ test('a mirrored HEALTHCHECK is written only if its output or its registered sta
   for (const output of ['first', 'second']) {
     h.engine.setHealth(id, 'unhealthy', output);
     await h.settle(31_000);
-    expect(h.check(web, 'health')?.output).toBe(output);
+    expect(h.backend.details.get(`service:${web}:health`)?.privateOutput).toBe(output);
   }
   await h.backend.setCheckStatus(`service:${web}:health`, 'passing', '');
   const before = h.backend.writes.length;

@@ -17,8 +17,9 @@ test('the new output of a failing HEALTHCHECK is registered after its probe, and
   ] as const) {
     h.engine.setHealth(id, status, output);
     await h.settle(30_100);
-    const mirrored = status === 'starting' ? `${output}\n${healthStartingNote}` : output;
+    const mirrored = status === 'starting' ? healthStartingNote : 'unhealthy: exit status 1';
     expect(h.check(h.ids[0]!, 'health')).toMatchObject({ status: 'critical', output: mirrored });
+    expect(h.backend.details.get(`service:${h.ids[0]!}:health`)?.privateOutput).toBe(output);
   }
   h.engine.setHealth(id, 'healthy');
   await h.settle();

@@ -21,7 +21,7 @@ async function setUp(state: ProcessState = 'running') {
   return { made, container, processStateOf, mirror, lock };
 }
 
-const verified = { status: 'passing', caveat: undefined, cause: 'fine' };
+const verified = { status: 'passing', caveat: undefined, cause: 'healthy' };
 const failed = { status: 'critical', caveat: undefined, cause: expect.stringContaining('process has ended') };
 
 describe.each(['running', 'unknown'] as const)('with a process whose state is %s', (state) => {

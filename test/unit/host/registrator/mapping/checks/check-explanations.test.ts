@@ -308,7 +308,7 @@ describe('the check that mirrors the HEALTHCHECK', () => {
     Config: { Image: 'one', Labels: { SERVICE_ID: 'web' }, Healthcheck: { Interval: 31e9, StartInterval: 5e9 } },
   };
   test.each<[string, Setup, output: string, explanation: string[]]>([
-    ['has the trimmed output', { health: 'healthy', healthOutput: ' ok\n' }, 'ok', ['passing', ...decided]],
+    ['omits the text of a success', { health: 'healthy', healthOutput: ' ok\n' }, 'healthy', ['passing', ...decided]],
     ['describes a silent failure', { health: 'unhealthy', healthOutput: '' }, 'unhealthy', ['critical', ...decided]],
     ['keeps its status while paused', { health: 'healthy', paused: true }, '', ['unchanged', ...decided]],
     ['keeps its status after an exit', { health: 'healthy', running: false }, '', ['unchanged', ...decided]],
@@ -330,12 +330,6 @@ describe('the check that mirrors the HEALTHCHECK', () => {
       { ...slow, labels: { SERVICE_CHECK_HEALTH_STARTING: 'Passing' }, options: { healthStarting: 'warning' } },
       undecided,
       ['passing', undecided, ...whileStarting],
-    ],
-    [
-      'cuts an output at 3900 bytes',
-      { health: 'healthy', healthOutput: 'o '.repeat(2000) },
-      'o '.repeat(1950),
-      ['passing', ...decided],
     ],
   ])('%s', (_title, setup, output, explanation) => {
     const mapping = mapChecks({}, setup);

@@ -129,12 +129,12 @@ describe('the check that mirrors a Docker HEALTHCHECK', () => {
   const mirror = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string | undefined =>
     map({ publish, ...spec }, options).services[0]?.managed.map(({ status, output }) => `${status} ${output}`)[0];
 
-  test('the check that mirrors the HEALTHCHECK reports its state and the output of its last probe', () => {
+  test('the check that mirrors the HEALTHCHECK reports its state, without the output of its last probe', () => {
     expect(mirror({ health: 'starting' })).toContain('critical');
     expect(mirror({ health: 'starting' }, { healthStarting: 'passing' })).toContain('passing');
     expect(mirror({ health: 'starting', env: ['SERVICE_CHECK_HEALTH_STARTING=warning'] })).toContain('warning');
-    expect(mirror({ health: 'healthy', healthOutput: 'fine\n' })).toBe('passing fine');
-    expect(mirror({ health: 'unhealthy', healthOutput: 'broken' })).toBe('critical broken');
+    expect(mirror({ health: 'healthy', healthOutput: 'fine\n' })).toBe('passing healthy');
+    expect(mirror({ health: 'unhealthy', healthOutput: 'broken' })).toBe('critical unhealthy');
     expect(mirror({ health: 'unhealthy', healthOutput: '\n' })).toBe('critical unhealthy');
     expect(mirror({})).toBeUndefined();
     expect(mirror({ health: 'healthy' }, { healthcheck: false })).toBeUndefined();

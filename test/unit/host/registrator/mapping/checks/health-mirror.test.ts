@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
 import { nsPerMs } from '../../../../../../src/base/lib/index.ts';
-import { nextHealthOutputMs } from '../../../../../../src/host/registrator/mapping/checks/health-mirror.ts';
+import {
+  mirrorHealth,
+  nextHealthOutputMs,
+} from '../../../../../../src/host/registrator/mapping/checks/health-mirror.ts';
 import { inspectOf, map } from '../../../../../helpers/components/registrator.ts';
 
 const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
@@ -37,26 +40,42 @@ test("a valid starting status and Docker's default interval cause no advice", ()
   });
 });
 
-test('the output of a probe that fails in the start period stays first, before the note that the container is starting', () => {
-  const spec = { publish: { 80: ['8080'] }, health: 'starting', healthOutput: 'Connection refused' } as const;
-  expect(map(spec).services[0]?.managed).toMatchObject([
-    { status: 'critical', output: `Connection refused\n${healthStartingNote}` },
-  ]);
+test.each([
+  ['healthy', 0, 'jane@example.test', 'healthy', undefined],
+  ['unhealthy', 7, 'jane@example.test', 'unhealthy: exit status 7', 'jane@example.test'],
+  ['unhealthy', 1, ' \n', 'unhealthy: exit status 1', undefined],
+  ['unhealthy', undefined, 'as on ECS', 'unhealthy', 'as on ECS'],
+  [
+    'unhealthy',
+    -1,
+    'Health check exceeded timeout (1s): x',
+    'unhealthy: the probe timed out',
+    'Health check exceeded timeout (1s): x',
+  ],
+  ['unhealthy', -1, 'exec: "x": not found', 'unhealthy: the probe could not run', 'exec: "x": not found'],
+  ['starting', 1, 'Connection refused', healthStartingNote, 'Connection refused'],
+])(
+  'if a container is %s after the exit code %s, the text %j is not published',
+  (Status, ExitCode, Output, output, text) => {
+    const inspect = inspectOf({ health: 'healthy' });
+    const probe = { Output, ...(ExitCode !== undefined && { ExitCode }) };
+    const State = { ...inspect.State, Health: { Status, Log: [probe] } };
+    const applied = { nonEmpty: () => undefined } as never;
+    const mirror = mirrorHealth({ ...inspect, State }, applied, { healthStarting: 'critical' } as never);
+    expect([mirror.output, mirror.details?.privateOutput]).toEqual([output, text]);
+  },
+);
+
+test.each([
+  [{}, false],
+  [{ healthOutput: '' }, true],
+])('a starting container with %j has a result: %s', (spec, hasResult) => {
+  const { details } = map({ publish: { 80: ['8080'] }, health: 'starting', ...spec }).services[0]!.managed[0]!;
+  expect(details).toEqual({ isStarting: true, hasResult });
 });
 
-test.each(['passing', 'warning'])('with the starting status %s, the output of a probe gets no note', (status) => {
-  const labels = { SERVICE_CHECK_HEALTH_STARTING: status };
-  const spec = { publish: { 80: ['8080'] }, health: 'starting', healthOutput: '{"db":"down"}', labels } as const;
-  expect(map(spec).services[0]?.managed).toMatchObject([{ status, output: '{"db":"down"}' }]);
-});
-
-test('a long output leaves room for the note, although its end is cut', () => {
-  const output = mirroredOutput('é'.repeat(2048), 'starting');
-  expect(output.endsWith(`é...\n${healthStartingNote}`)).toBe(true);
-});
-
-const mirroredOutput = (healthOutput: string, health: 'healthy' | 'unhealthy' | 'starting' = 'unhealthy'): string =>
-  map({ publish: { 80: ['8080'] }, health, healthOutput }).services[0]!.managed[0]!.output;
+const mirroredOutput = (healthOutput: string, health: 'unhealthy' | 'starting' = 'unhealthy'): string | undefined =>
+  map({ publish: { 80: ['8080'] }, health, healthOutput }).services[0]!.managed[0]!.details?.privateOutput;
 
 test.each([
   [
@@ -75,12 +94,13 @@ test.each([
     '--12:00:00--  http://127.0.0.1/health?token=s3cret\nConnecting to 127.0.0.1:80... failed: Connection refused.',
     '--12:00:00--  http://127.0.0.1/health?token=<hidden>\nConnecting to 127.0.0.1:80... failed: Connection refused.',
   ],
+  ['+ redis-cli -h db -a s3cret ping', '+ redis-cli -h db -a <hidden> ping'],
+  ['+ curl -fsSu admin:s3cret http://localhost/', '+ curl -fsSu admin:<hidden> http://localhost/'],
   ['{"status":"up","password":"s3cret"}', '{"status":"up","password":"<hidden>"}'],
   ['> Authorization: Basic s3cret\n< HTTP/1.1 401', '> Authorization: <hidden>\n< HTTP/1.1 401'],
 ])('the output %j is mirrored without its secret in every state', (printed, published) => {
-  expect(mirroredOutput(printed, 'healthy')).toBe(published);
   expect(mirroredOutput(printed, 'unhealthy')).toBe(published);
-  expect(mirroredOutput(printed, 'starting')).toBe(`${published}\n${healthStartingNote}`);
+  expect(mirroredOutput(printed, 'starting')).toBe(published);
 });
 
 test.each([
@@ -101,7 +121,7 @@ test.each(['passing', 'warning'] as const)(
   (healthStarting) => {
     const spec = { publish: { 80: ['8080'] }, health: 'starting', healthOutput: '{"password":"s3cret"}' } as const;
     expect(map(spec, { healthStarting }).services[0]!.managed).toMatchObject([
-      { status: healthStarting, output: '{"password":"<hidden>"}' },
+      { status: healthStarting, output: healthStartingNote },
     ]);
   },
 );

@@ -3,9 +3,6 @@ import { expect, test } from 'vitest';
 import { nsPerMs } from '../../../../../../src/base/lib/index.ts';
 import { withRestoredHealth } from '../../../../../../src/host/registrator/index.ts';
 import { nextHealthOutputMs } from '../../../../../../src/host/registrator/mapping/checks/health-mirror.ts';
-import { mapSetup, web } from '../support.ts';
-
-const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';
 
 const StartedAt = '2026-01-01T00:00:00Z';
 /** Docker reports a container as unhealthy after a pause, although no probe has failed. */
@@ -28,21 +25,4 @@ test.each<[string, typeof failing, intervalMs: number, sinceMs: number, delayMs:
 test('without a start time, the whole interval is awaited', () => {
   const inspect = { Id: 'id', State: { Running: true, Health: failing } };
   expect(nextHealthOutputMs(inspect, Date.parse(StartedAt))).toBe(30_000);
-});
-
-const kept = 'o.'.repeat(1900);
-
-test.each([
-  ['no output is replaced by the note', '', healthStartingNote],
-  ['3800 bytes are kept', kept, `${kept}\n${healthStartingNote}`],
-  ['the rest is cut', `${kept}o`, `${kept}...\n${healthStartingNote}`],
-])('while a container starts, %s', (_title, healthOutput, output) => {
-  expect(mapSetup({ ...web, health: 'starting', healthOutput }).services[0]!.managed[0]!.output).toBe(output);
-});
-
-test('after the first probe, the next one is expected one interval after the end of the last', () => {
-  const End = '2026-01-01T01:00:00Z';
-  const State = { Running: true, StartedAt, Health: { ...failing, Log: [{ End }] } };
-  const inspect = { Id: 'id', State, Config: { Healthcheck: { Interval: 60_000 * nsPerMs } } };
-  expect(nextHealthOutputMs(inspect, Date.parse(End) + 20_000)).toBe(40_000);
 });
