@@ -2,8 +2,9 @@
 import { useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../http/index.ts';
 import type { HealthCheck } from '../../base/model/index.ts';
-import { type FailingChecks, failingChecks } from '../../views/index.ts';
+import { checkDetailsIn, type FailingChecks, failingChecks } from '../../views/index.ts';
 import { datacenter, inDatacenter } from '../router.ts';
+import { useHostReports } from './host-reports.ts';
 import { type Live, useLive } from './live-query.ts';
 
 export function useSummary(): ReturnType<typeof useLive<SummaryView>> {
@@ -24,5 +25,9 @@ export function useSummaryWithChecks(): Live<SummaryView> {
 /** The result is complete only below a component that waits for {@link useSummaryWithChecks}. */
 export function useFailingChecks(): FailingChecks {
   const [critical, warning] = [useChecks('critical').data, useChecks('warning').data];
-  return useMemo(() => failingChecks([...(critical ?? []), ...(warning ?? [])]), [critical, warning]);
+  const { reports } = useHostReports(['problems', ''], critical);
+  return useMemo(
+    () => failingChecks([...(critical ?? []), ...(warning ?? [])].map(checkDetailsIn(reports))),
+    [critical, warning, reports],
+  );
 }

@@ -1,11 +1,18 @@
 /** Accessors for a service instance in the catalog. */
+import { useMemo } from 'preact/hooks';
 import { readServiceMeta } from '../../../base/lib/index.ts';
 import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
+import { withReportedChecks } from '../../../views/index.ts';
+import { useHostReports } from '../../data/host-reports.ts';
 import { useLive } from '../../data/live-query.ts';
 import { inDatacenter, pageUrl } from '../../router.ts';
 
+/** The checks have the details from the hosts' reports. */
 export function useInstances(service: string): ReturnType<typeof useLive<readonly CheckServiceNode[]>> {
-  return useLive(inDatacenter(`/v1/health/service/${encodeURIComponent(service)}`));
+  const live = useLive<readonly CheckServiceNode[]>(inDatacenter(`/v1/health/service/${encodeURIComponent(service)}`));
+  const { reports } = useHostReports(['name', service], live.data);
+  const data = useMemo(() => live.data && withReportedChecks(live.data, reports), [live.data, reports]);
+  return data === undefined ? live : { ...live, data };
 }
 
 export const addressOf = ({ Node, Service }: CheckServiceNode): string => Service.Address || Node.Address;

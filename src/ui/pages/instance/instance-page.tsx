@@ -16,6 +16,7 @@ import {
   serverServiceId,
   nodeMaintenanceIn,
   shownStateOf,
+  withCheckDetails,
 } from '../../../views/index.ts';
 import { CliCommand } from '../../components/cli-command.tsx';
 import { CopyButton } from '../../components/copy-button.tsx';
@@ -87,7 +88,7 @@ function Instance(props: {
   readonly all: readonly CheckServiceNode[];
 }): JSX.Element {
   const { instance, all } = props;
-  const { Node: node, Service: service, Checks: checks } = instance;
+  const { Node: node, Service: service } = instance;
   const self = useLive<AgentSelf>('/v1/agent/self');
   const isLocal = datacenter.value === settings.datacenter && self.data?.Config.NodeName === node.Node;
   const containerId = containerIdOf(service);
@@ -95,6 +96,8 @@ function Instance(props: {
   const registrator = usePolled<RegistratorView>(
     hasContainer ? `/v1/agent/registrator/${encodeURIComponent(containerId)}` : undefined,
   ).data;
+  // Consul's servers store no reports, but this agent knows its own checks.
+  const checks = withCheckDetails(instance.Checks, registrator?.checks);
   const { reports } = useHostReports(['name', service.Service], all);
   const report = reports.find((each) => each.node === node.Node);
   const container = registrator?.engines[0]?.containers[0] ?? containerOfInstance(service, report);

@@ -25,6 +25,7 @@ import {
   isRevoked,
   revokedHostFinding,
   memoryFindings,
+  withCheckDetails,
 } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { Empty } from '../../components/data-states.tsx';
@@ -60,6 +61,10 @@ export function NodePage({ name, selected }: { readonly name: string; readonly s
   const node = useLive<NodeInfo>(inDatacenter(`/v1/internal/ui/node/${encodeURIComponent(name)}`));
   const { reports, isLoading, gap } = useHostReports(['node', name], node.data);
   const hasSuccessor = useSuccessors(reports[0]);
+  const detailed = useMemo(
+    () => node.data && { ...node.data, Checks: withCheckDetails(node.data.Checks ?? [], reports[0]?.checks) },
+    [node.data, reports],
+  );
   const notFound = (
     <div class="title">
       <h1>{name}</h1>
@@ -70,7 +75,7 @@ export function NodePage({ name, selected }: { readonly name: string; readonly s
   );
   return (
     <Loaded
-      live={isLoading ? { ...node, data: undefined } : node}
+      live={{ ...node, data: isLoading ? undefined : detailed }}
       title={name}
       what={`view the node ${name}`}
       needs={[{ resource: 'node', name }, { resource: 'service' }]}
