@@ -63,7 +63,7 @@ export class ContainerRecorder implements Indexed {
   #needsList = true;
   #published: readonly ContainerExit[] = [];
   #timer: Timer | undefined;
-  #storeTimer: Timer | undefined;
+  #isStoreDue = false;
 
   constructor(options: RecorderOptions) {
     const { clock, files, logger } = options;
@@ -131,8 +131,10 @@ export class ContainerRecorder implements Indexed {
   /** Must be called when services are registered, so that a later process expects their containers to run. */
   servicesChanged(): void {
     // The registrations of a burst share one pass and one write.
-    this.#storeTimer ??= this.#options.clock.after(storeDelayMs, () => {
-      this.#storeTimer = undefined;
+    if (this.#isStoreDue) return;
+    this.#isStoreDue = true;
+    this.#options.clock.after(storeDelayMs, () => {
+      this.#isStoreDue = false;
       this.#recordServices(() => true);
       this.#publish([]);
     });

@@ -76,7 +76,7 @@ export class FastLoop {
 }
 
 /**
- * Estimates the monotonic times of the starts that nobody has observed. Docker doubles its delay before each restart, so the
+ * Estimates the monotonic times of the starts that no inspection has shown. Docker doubles its delay before each restart, so the
  * last delay gives their number. As an upper bound, each earlier delay is assumed to equal the last one.
  */
 function estimateStarts({ RestartCount = 0, State }: ContainerInspect, now: Instant): number[] {

@@ -215,7 +215,7 @@ export class Ledger {
     const { id, run, requestedNames = [] } = container;
     if (run === undefined || !this.#hasUnknownExit(container) || !this.#isOverdue(run.exitedMs, now)) return [];
     const entry = this.#entryOf(id);
-    // Nobody has expected a container to run that had exited before the agent was installed.
+    // A container that had exited before the agent's installation is not expected to run.
     if (entry.services.length === 0 && !isIgnored && run.exitedMs > this.#firstStartMs)
       this.recordServices(id, requestedNames);
     const { exitCode, exitedMs } = run;
@@ -299,7 +299,7 @@ export class Ledger {
     let entry = this.#entries.get(id);
     if (entry !== undefined) return entry;
     if (this.#entries.size >= entriesMax) {
-      const withoutService = this.#entries.entries().find(([, { services }]) => services.length === 0);
+      const withoutService = [...this.#entries].find(([, { services }]) => services.length === 0);
       this.#entries.delete(withoutService?.[0] ?? this.#entries.keys().next().value!);
     }
     const identity = { name: id, image: '', workload: {} };

@@ -228,3 +228,21 @@ describe('a release in progress', () => {
     expect(await host.findings()).toEqual(['critical container_crashed']);
   });
 });
+
+test('the failing containers are known without a report, and disappear with their containers', async () => {
+  const { engine } = host;
+  const service = (name: string): string => engine.run({ name, published, labels: { SERVICE_NAME: name } });
+  const [redis, stopped, job] = [service('redis'), service('stopped'), service('job')];
+  const worker = engine.run({ name: 'worker', healthcheck });
+  await host.settle(30_000);
+  engine.die(redis, 137);
+  engine.stop(stopped, 1);
+  engine.die(job, 0);
+  engine.setHealth(worker, 'unhealthy');
+  await host.settle(5_000);
+  expect(host.failing().sort()).toEqual(['redis crashed [redis]', 'worker unhealthy []']);
+  engine.stop(worker);
+  for (const id of [redis, worker]) engine.remove(id);
+  await host.settle(1_000);
+  expect(host.failing()).toEqual([]);
+});

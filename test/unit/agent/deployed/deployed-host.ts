@@ -72,6 +72,13 @@ export class DeployedHost extends Host {
     return id;
   }
 
+  /** Returns what the metrics get, which needs no report. */
+  failing(): string[] {
+    return this.#agent.deployed
+      .failing()
+      .map(({ name, condition, services }) => `${name} ${condition} [${services.join()}]`);
+  }
+
   async report(node = 'h1'): Promise<ReceivedHostReport> {
     await this.settle();
     const { list, exits, deployed } = this.#agent;

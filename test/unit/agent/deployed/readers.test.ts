@@ -75,6 +75,7 @@ test.each<[string, 'works' | 'fails', Definition, Behavior, states: string]>([
   ['a server that passes its check', 'works', checked, checkExitsWith(0), 'running'],
   ['a server that fails its check', 'fails', checked, checkExitsWith(2), 'unhealthy'],
   ['a server that crashes every 20 s', 'fails', server, restarts(1, 20), 'restarting'],
+  ['a server that crashes every 62 s', 'fails', server, restarts(1, 62), 'restarting'],
   ['a worker that crashes every 20 s', 'fails', worker, restarts(1, 20), 'restarting'],
   ['a worker that crashes at each start', 'fails', worker, restarts(1, 1), 'restarting'],
   ['a worker that prints its usage', 'fails', worker, restarts(0, 1), 'restarting'],
@@ -88,7 +89,7 @@ test.each<[string, 'works' | 'fails', Definition, Behavior, states: string]>([
 ])('%s %s for every reader', { tags: 'ci' }, async (_, verdict, definition, behavior, expectedStates) => {
   const readers = await Readers.create(definition);
   behavior(readers);
-  await readers.host.clock.advance(130_000);
+  await readers.host.clock.advance(190_000);
   const seen = new Set<string>();
   for (let sample = 0; sample < 25; sample++) {
     await readers.host.clock.advance(3_000);
