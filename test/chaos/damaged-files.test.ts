@@ -1,6 +1,6 @@
 // Runs histories of simulation/damaged-files on three real servers, also beside Consul, and resets a server's host while
 // it receives a snapshot.
-import { readdirSync, readFileSync, truncateSync, watch, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, truncateSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFailed, test } from 'vitest';
 import { type HttpTarget, saveSnapshot } from '../helpers/agents/bulk-keys.ts';
@@ -96,6 +96,29 @@ describe.skipIf(needs === undefined)('three servers', { timeout: 300_000 }, () =
     expect(await countKeys(http(damaged), 'early')).toBe(5);
     expect(await countKeys(http(damaged), 'later')).toBe(5);
     expect((await listProblems(http(damaged))).map(({ code }) => code)).not.toContain('raft_entries_lost');
+  });
+
+  test('servers that have all lost their log wait, and the files of one repair the others', async () => {
+    const servers = await startServers(['portolan', 'portolan', 'portolan']);
+    await Promise.all(servers.map((server) => server.kill()));
+    await cluster.startAll();
+    for (const server of servers) await waitForKey(server, 'early/4');
+    await Promise.all(servers.map((server) => server.stop()));
+    const [first] = servers;
+    const [log, copy] = [join(first.dataDir, 'raft/log'), join(cluster.network.directory, 'copy')];
+    cpSync(log, copy, { recursive: true });
+    emptyLogFiles(...servers.map(({ dataDir }) => dataDir));
+    for (const server of servers) server.start();
+    for (const server of servers) {
+      const readCause = async (): Promise<string> => (await waitForProblem(http(server), 'raft_entries_lost')).cause;
+      await expect.poll(readCause, { timeout: catchUpLimitMs }).toContain('No other voter has them');
+      expect(await server.get('/v1/status/leader')).toBe('');
+    }
+    await first.stop();
+    cpSync(copy, log, { recursive: true });
+    first.start();
+    for (const server of servers) await waitForKey(server, 'early/4');
+    expect(await countKeys(http(first), 'early')).toBe(5);
   });
 
   test('a clean-up of *.log files on all running servers loses nothing', async () => {

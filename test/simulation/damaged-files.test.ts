@@ -17,6 +17,7 @@ const outcomes = [
   'interrupted repair',
   'lost with a report',
   'accept the loss',
+  'put the files back',
   'move the directory',
   'recover with peers.json',
   'replace a server',

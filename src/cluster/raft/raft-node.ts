@@ -74,7 +74,7 @@ export interface RaftHealth {
   /** The current disk failure, if any. While it is set, the server takes no part in elections and replication. */
   readonly diskFailure: DiskFailure | undefined;
   readonly snapshotFailure: DiskFailure | undefined;
-  /** The servers that this leader or candidate cannot reach, by ID. */
+  /** The servers that this server cannot reach while it leads, campaigns or waits for lost entries, by ID. */
   readonly peerFailures: ReadonlyMap<string, PeerFailure>;
   /** How far this leader has replicated its log to each follower, and the error of the last transfer, if it failed. */
   readonly followers: readonly { readonly id: string; readonly matchIndex: number; readonly error: unknown }[];
@@ -82,6 +82,8 @@ export interface RaftHealth {
   readonly conflict: { readonly leader: string; readonly error: string; readonly atMs: number } | undefined;
   /** The entries that this server has lost, and the file in the Raft directory with which the operator accepts that. */
   readonly loss: (LossStatus & { readonly acceptanceFile: string }) | undefined;
+  /** The ID of the voter whose more complete log this server waits for, after it has accepted a loss. */
+  readonly preferredVoter: string | undefined;
   /** Whether the files are damaged and not yet repaired, so that a restart would lose data. */
   readonly isRepairPending: boolean;
   /** When this server last repaired the files of its log, in monotonic ms. */
@@ -246,10 +248,10 @@ export class RaftNode {
   }
   get health(): RaftHealth {
     const { Servers } = this.#core.electorate;
-    const { lossStatus, lossRecord } = this.#core;
-    // A follower reports no peer failures, because it sends no requests and cannot tell whether earlier failures
-    // persist.
-    const failures = this.#core.role === 'follower' ? [] : [...this.#sender.failures];
+    const { role, leader, lossStatus, lossRecord, preferredVoter } = this.#core;
+    // Any other follower sends no requests, and cannot tell whether earlier failures persist.
+    const sendsRequests = role !== 'follower' || (leader === '' && lossStatus?.missing !== undefined);
+    const failures = sendsRequests ? [...this.#sender.failures] : [];
     return {
       diskFailure: this.diskFailure,
       snapshotFailure: this.#snapshotter.diskFailure,
@@ -261,6 +263,7 @@ export class RaftNode {
       })),
       conflict: this.#conflict,
       loss: lossStatus && lossRecord && { ...lossStatus, acceptanceFile: acceptanceFileOf(lossRecord) },
+      preferredVoter,
       isRepairPending: this.#repair.isPending,
       repairedAtMs: this.#repair.repairedAtMs,
       keptFiles: this.#options.log.keptFiles,
@@ -554,7 +557,7 @@ export class RaftNode {
   }
 
   #recordCommit(): void {
-    // The record keeps proving a loss until the entries are back or given up. It then continues at a lower index.
+    // The record keeps proving a loss until the entries are back or the loss is accepted. It then continues at a lower index.
     if (this.#core.lossRecord?.awaited !== undefined) {
       this.#recordedIndex = 0;
       return;

@@ -1,6 +1,7 @@
 /**
  * Recovers the Raft state at startup from the newest usable snapshot and the log entries after it. A gap between the
- * snapshot and the log is an error. If other files prove that the log was longer, the result includes that loss.
+ * snapshot and the log is an error. If other files prove that the log was longer, the result includes that loss. No file
+ * changes until all checks that can prevent the start have passed.
  */
 import type { Logger } from '../../base/interfaces/index.ts';
 import type { IndexedConfiguration } from './core/configuration-history.ts';
@@ -10,6 +11,7 @@ import type { StateMachine } from './state-machine.ts';
 import {
   type HardState,
   type LogStore,
+  missingFileAdvice,
   type RaftStores,
   recoveryAdvice,
   type SnapshotMeta,
@@ -38,9 +40,10 @@ export async function recover(stores: RecoveryOptions): Promise<Recovered> {
   const position = meta === undefined ? logStart : { index: meta.Index, term: meta.Term };
   if (log.firstIndex > position.index + 1) {
     throw new Error(
-      `the raft log starts at entry ${log.firstIndex}, but the newest snapshot ends at entry ${position.index}; ${recoveryAdvice}`,
+      `the raft log starts at entry ${log.firstIndex}, but the newest snapshot ends at entry ${position.index}; ${missingFileAdvice}`,
     );
   }
+  await stores.completeOpening?.();
   const isLogUsable = position.index === 0 ? log.lastIndex > 0 : await continues(log, position);
   const last = isLogUsable ? positionOf((await log.read(log.lastIndex, log.lastIndex, 0))[0]!) : position;
   const loss = await findLoss(stores, last, hard);
@@ -86,7 +89,7 @@ async function findLoss(stores: RecoveryOptions, last: LogPosition, hard: HardSt
   const named = index > last.index ? { index, term: latestOf([log.reached, last, ...earlier]).term } : logStart;
   const exact = latestOf(recorded);
   const reached = latestOf([exact, named]);
-  const record = lossFile?.recovered;
+  const record = withVoters(lossFile?.recovered, commitRecord?.recoveredConfiguration);
   if (comparePositions(reached, last) <= 0) return record;
   const hasShrunkAgain =
     record?.lost !== undefined && record.awaited === undefined && last.index + 1 < record.lost.from;
@@ -97,6 +100,15 @@ async function findLoss(stores: RecoveryOptions, last: LogPosition, hard: HardSt
   });
   const termMax = comparePositions(named, exact) > 0 ? hard.currentTerm : undefined;
   return withLoss(record, reached, commitRecord?.recoveredConfiguration, termMax);
+}
+
+/** Release 0.10.0 has recorded the loss of a rotated log without the voters, which an election after its acceptance needs. */
+function withVoters(
+  record: LossRecord | undefined,
+  configuration: IndexedConfiguration | undefined,
+): LossRecord | undefined {
+  const lacksVoters = record?.awaited !== undefined && record.configuration === undefined;
+  return lacksVoters && configuration !== undefined ? { ...record, configuration } : record;
 }
 
 function positionOf(entry: LogEntry): LogPosition {

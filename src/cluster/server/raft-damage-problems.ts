@@ -16,6 +16,9 @@ export const replacedLogAdvice =
   'directory, move all contents of the directory elsewhere and unpack the copy again. Then start the server. ' +
   'If a single server should keep the newer writes, run "portolan snapshot restore - < FILE" afterwards.';
 
+/** The advice for a server that waits for lost entries, and whose log was put back while it was running. */
+export const returnedLogAdvice = 'If you have put the lost files back, restart this server, which then uses them.';
+
 /** The advice for a server that cannot repair its damaged files. */
 export const unsavedStateAdvice =
   'Do not restart this server: its files are damaged, and its memory may have the only copy of the data. Run ' +
@@ -50,21 +53,33 @@ export function explainMissingEntries(
   const { unheard, areVotersKnown } = loss.missing;
   const cause =
     `The Raft files of this server have lost ${describeRange(loss.missing)}. That may include acknowledged writes, so ` +
-    'this server helps to elect no leader that lacks them.';
+    'this server does not campaign, and votes only for a server that has them.';
+  const putBack =
+    'If files of raft/log were moved or compressed, stop this server, put them back with the same owner, and start it. ' +
+    'Overwrite files of the same name.';
   if (!areVotersKnown) {
     return {
       cause: `${cause} The list of the servers was lost too.`,
-      remedy:
-        'If files of raft/log were only moved or compressed, stop this server and put them back with the same owner. ' +
-        `Start the other servers, and this one repairs itself. If none of them has the data, ${recoveryAdvice}.`,
+      remedy: `${putBack} Start the other servers, and this one repairs itself. If none of them has the data, ${recoveryAdvice}.`,
     };
   }
+  const accept =
+    'Only if no copy is left, accept the loss on each server that reports it. The cluster then continues without these ' +
+    'writes, and you can restore a backup with "portolan snapshot restore - < FILE". If all ACL tokens are lost, run ' +
+    `"portolan acl bootstrap" at once, because any client can. To accept the loss, create ${describeAcceptanceFile(loss, context)}`;
+  if (unheard.length === 0) return { cause: `${cause} No other voter has them.`, remedy: `${putBack} ${accept}` };
   const holders = unheard.map(({ ID, Address }) => `${context.nameOf(ID)} at ${Address}`).join(', ');
   return {
-    cause: unheard.length === 0 ? cause : `${cause} These voters may still have them: ${holders}.`,
-    remedy:
-      'Start the other voters with their data directories, and this server repairs itself. Only if their data is gone ' +
-      `for good, accept the loss by creating ${describeAcceptanceFile(loss, context)}`,
+    cause: `${cause} These voters may still have them: ${holders}.`,
+    remedy: `Start the other voters with their data directories, and this server repairs itself. ${putBack} ${accept}`,
+  };
+}
+
+/** Explains why a server has no leader although the operator has accepted its loss. */
+export function explainPreferredVoter(name: string): Pick<ProblemReport, 'cause' | 'remedy'> {
+  return {
+    cause: `This server has accepted a loss of Raft entries, and waits for the election of ${name}, whose log is more complete.`,
+    remedy: `Run "portolan doctor" on ${name}, and accept its loss too if it reports one.`,
   };
 }
 
@@ -73,14 +88,12 @@ export function lostEntryProblems(loss: Loss | undefined, context: DamageContext
   if (loss?.lost === undefined) return [];
   const { from, through } = loss.lost;
   const cause =
-    `The Raft files of this server have lost ${describeRange(loss.lost)}, and no other voter had a copy. The cluster ` +
-    'has continued without these writes, although they may have been acknowledged.';
+    `The Raft files of this server have lost ${describeRange(loss.lost)}. The cluster has continued without these ` +
+    'writes, although they may have been acknowledged.';
   const remedy =
     'If a backup is newer than the remaining data, restore it with "portolan snapshot restore - < FILE". Otherwise ' +
     'repeat the lost writes. Keep any moved or compressed files of raft/log, but do not put them back, because they ' +
-    'contradict the newer writes. To discard those writes instead, follow "Files that were put back" in docs/operations/data-directory.md. ' +
-    'Usual causes are a clean-up of *.log files, or a copy of a running server. To clear this ' +
-    `problem, create ${describeAcceptanceFile(loss, context)}`;
+    `contradict the newer writes. To clear this problem, create ${describeAcceptanceFile(loss, context)}`;
   return [{ code: 'raft_entries_lost', subject: `${from}-${through}`, cause, remedy }];
 }
 

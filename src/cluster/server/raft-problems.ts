@@ -23,11 +23,13 @@ import { separateClustersRemedy } from './leader/foreign-server-detection.ts';
 import {
   type DamageContext,
   explainMissingEntries,
+  explainPreferredVoter,
   keptFileProblems,
   lostEntryProblems,
   missingLogExplanation,
   repairProblems,
   replacedLogAdvice,
+  returnedLogAdvice,
   unsavedStateAdvice,
 } from './raft-damage-problems.ts';
 import { replacedVotersRemedy } from './replaced-voters-remedy.ts';
@@ -130,7 +132,7 @@ export class RaftProblems {
     this.#timer = clock.after(updateIntervalMs, () => this.#update());
   }
 
-  #diskProblems({ diskFailure, snapshotFailure, isRepairPending }: RaftHealth): readonly ProblemReport[] {
+  #diskProblems({ diskFailure, snapshotFailure, isRepairPending, loss }: RaftHealth): readonly ProblemReport[] {
     const failure = diskFailure ?? snapshotFailure;
     if (failure === undefined) return [];
     const cause =
@@ -139,7 +141,7 @@ export class RaftProblems {
         : `This server cannot write its Raft log (${failure.message}). It cannot be leader, vote or store writes, but it ` +
           'still serves stale reads and DNS.';
     const mustKeepRunning = isRepairPending && failure.code !== replacedFileCode;
-    const remedy = mustKeepRunning ? `${unsavedStateAdvice} ${diskRemedy(failure)}` : diskRemedy(failure);
+    const remedy = mustKeepRunning ? `${unsavedStateAdvice} ${diskRemedy(failure, loss)}` : diskRemedy(failure, loss);
     return [{ code: 'disk_failure', subject: this.#options.dataDir, cause, remedy }];
   }
 
@@ -217,7 +219,10 @@ export class RaftProblems {
     const problems: ProblemReport[] = [{ code: 'no_leader', ...this.#whyNoLeader(health), graceMs }];
     const missingEntries = this.#isExcluded() ? undefined : explainMissingEntries(health.loss, this.#damageContext);
     if (missingEntries !== undefined) {
-      problems.push({ code: 'raft_entries_lost', title: 'Waiting for lost Raft entries', ...missingEntries, graceMs });
+      // No election can bring the entries back to the only voter.
+      const isOnlyVoter = votersOf(node.electorate).length === 1;
+      const title = 'Waiting for lost Raft entries';
+      problems.push({ code: 'raft_entries_lost', title, ...missingEntries, graceMs: isOnlyVoter ? 0 : graceMs });
     }
     return problems;
   }
@@ -228,12 +233,12 @@ export class RaftProblems {
     return voters.length > 0 && !voters.some(({ ID }) => ID === this.#options.nodeId);
   }
 
-  #whyNoLeader({ diskFailure, peerFailures, loss }: RaftHealth): Explanation {
+  #whyNoLeader({ diskFailure, peerFailures, loss, preferredVoter }: RaftHealth): Explanation {
     const { node, nodeId, describeError } = this.#options;
     if (diskFailure !== undefined) {
       return {
         cause: `No leader has contacted this server, and its disk failure prevents it from voting (${diskFailure.message}).`,
-        remedy: diskRemedy(diskFailure),
+        remedy: diskRemedy(diskFailure, loss),
       };
     }
     const voters = votersOf(node.electorate);
@@ -254,6 +259,7 @@ export class RaftProblems {
         remedy: 'Follow the remedy of the problem raft_entries_lost.',
       };
     }
+    if (preferredVoter !== undefined) return explainPreferredVoter(this.#nameOf(preferredVoter));
     // Elections start at term 2, and a server that has seen one never bootstraps.
     if (node.lastIndex === 0 && voters.length === 0 && node.term > 1) return missingLogExplanation;
     if (voters.length === 0) return this.#whyNotBootstrapped();
@@ -343,8 +349,8 @@ export class RaftProblems {
   }
 }
 
-function diskRemedy({ code }: DiskFailure): string {
-  if (code === replacedFileCode) return replacedLogAdvice;
+function diskRemedy({ code }: DiskFailure, loss: RaftHealth['loss']): string {
+  if (code === replacedFileCode) return loss?.missing === undefined ? replacedLogAdvice : returnedLogAdvice;
   if (fullDiskCodes.has(code)) {
     return 'Free space on the volume or enlarge it, but delete nothing in the raft directory. The server resumes by itself.';
   }

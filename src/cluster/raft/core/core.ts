@@ -85,6 +85,9 @@ export interface LeaderCommit extends LogPosition {
 /** The time that a follower allows after a pause for reading the requests that have queued up, in ms. */
 const queuedRequestsWaitMs = 100;
 
+/** A voter without a leader sends a message at least every two election timeouts. After this many, it counts as stopped. */
+const silentVoterTimeouts = 5;
+
 type DeferredAction = Action | { readonly kind: 'ownVote'; readonly term: number };
 
 type Pending =
@@ -241,6 +244,10 @@ export class RaftCore {
   get lossStatus(): LossStatus | undefined {
     return this.#loss.status(this.#configurations.latest);
   }
+  /** The ID of the voter whose more complete log this server waits for, after it has accepted a loss. */
+  get preferredVoter(): string | undefined {
+    return this.#loss.preferredVoter;
+  }
   /** The time of the last contact with the leader, in monotonic ms. */
   get lastContactMs(): number {
     return this.#lastContactMs;
@@ -301,6 +308,7 @@ export class RaftCore {
         break;
       case 'lossAccepted':
         this.#loss.accept();
+        if (this.#leader === '') this.#electionDueMs = this.#nowMs + this.#firstElectionInMs();
         break;
       case 'persisted':
         this.#persisted(event.sequence);
@@ -399,10 +407,17 @@ export class RaftCore {
       if (this.#leader !== '') this.#becomeFollower('');
       return;
     }
-    this.#loss.judgeVoters(this.#configurations.latest);
-    // A server that waits for lost entries cannot campaign, but its pre-vote shows the others how far its log reaches.
-    if (this.#usesPreVote() || this.#loss.missing !== undefined) this.#startPreVote();
+    this.#loss.forgetVoters(this.#nowMs - silentVoterTimeouts * this.#timing.electionTimeoutMs);
+    if (this.#loss.isWaiting) this.#announceLog();
+    else if (this.#usesPreVote()) this.#startPreVote();
     else this.#campaign(false);
+  }
+
+  /** A server that waits for lost entries stays a follower. Its pre-vote requests only show how far its log reaches. */
+  #announceLog(): void {
+    this.#becomeFollower('');
+    this.#electionDueMs = this.#nowMs + randomTimeout(this.#timing.electionTimeoutMs, this.#random);
+    this.#requestPreVotes();
   }
 
   /**
@@ -442,14 +457,16 @@ export class RaftCore {
     const tally = new Tally(this.electorate);
     this.#tally = tally;
     tally.grant(this.id);
+    // A voter without pre-vote support is counted as having granted the pre-vote. It can still refuse the real vote.
+    for (const { ID } of this.#otherVoters()) if (!this.#supportsPreVote(ID)) tally.grant(ID);
+    this.#requestPreVotes();
+    if (tally.won) this.#campaign(false);
+  }
+
+  #requestPreVotes(): void {
     const { last } = this.#terms;
     for (const { ID, Address } of this.#otherVoters()) {
-      if (!this.#supportsPreVote(ID)) {
-        // A voter without pre-vote support is counted as having granted the pre-vote. It can still refuse the real
-        // vote.
-        tally.grant(ID);
-        continue;
-      }
+      if (!this.#supportsPreVote(ID)) continue;
       const request = {
         Addr: this.address,
         ID: this.id,
@@ -461,11 +478,10 @@ export class RaftCore {
       const pending = { kind: 'preVote', voter: ID, term: this.term, last } as const;
       this.#send(ID, Address, { rpc: 'requestPreVote', request }, pending);
     }
-    if (tally.won) this.#campaign(false);
   }
 
   #campaign(transfer: boolean): void {
-    if (this.#loss.missing !== undefined) return;
+    if (this.#loss.isWaiting) return;
     this.#setRole('candidate', '');
     this.#preVoting = false;
     const term = this.#hard.currentTerm + 1;
@@ -604,11 +620,10 @@ export class RaftCore {
     };
   }
 
-  /** Records how far the log of another voter reaches, which matters only to a server that waits for lost entries. */
+  /** Records how far the log of another voter reaches, which matters only to a server that has lost entries. */
   #hearVoter(id: string | undefined, last: LogPosition): void {
     if (!this.#otherVoters().some(({ ID }) => ID === id)) return;
-    this.#loss.heard(id!, last);
-    this.#loss.judgeVoters(this.#configurations.latest);
+    this.#loss.heard(id!, last, this.#nowMs);
   }
 
   #receiveVoteRequest(replyId: number, request: RequestVoteRequest): void {
@@ -662,7 +677,7 @@ export class RaftCore {
       this.#adoptTerm(request.Term, request.Leader);
     }
     this.#leaderSeenMs = this.#nowMs;
-    this.#loss.leaderSeen();
+    this.#loss.forgetVoters(this.#nowMs);
     if (isHeartbeat(request)) {
       // A heartbeat response waits only for a new term to be persisted, not for pending log writes.
       this.#lastContactMs = this.#nowMs;
@@ -1286,7 +1301,7 @@ export class RaftCore {
     // Bootstrapping is rejected if the server already has Raft state. A server in term 1 with an empty log may still
     // bootstrap. Elections start at term 2, so such a server can only have begun an earlier bootstrap and failed to
     // store its entry.
-    if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 1) {
+    if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 1 || this.#loss.isWaiting) {
       this.#reject(id, 'already bootstrapped');
       return;
     }

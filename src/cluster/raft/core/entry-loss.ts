@@ -1,11 +1,11 @@
 /**
  * The rules for a server that knows that its log has lost entries. It may have acknowledged them, so it votes as if it
- * still had them, and does not campaign. That ends in one of three ways:
+ * still had them, and does not campaign. It never gives them up by itself. The wait ends in one of these ways:
  *
- * - A leader sends the entries again, and nothing is lost.
- * - Every other voter has shown in an election message that it lacks them, or a leader has replaced them. The loss is
- *   then reported until the operator accepts it.
- * - The operator accepts the loss, or restores a snapshot.
+ * - The files are put back, or a leader sends the entries again. Nothing is lost.
+ * - The operator accepts the loss. The server then still lets the voter with the most complete log win.
+ * - A majority of other voters elects a leader that replaces the entries. The loss is then reported until the operator
+ *   accepts it, or restores a snapshot.
  */
 import { type Server, votersOf } from '../configuration.ts';
 import { comparePositions, latestOf, type LogPosition } from '../log-entry.ts';
@@ -22,7 +22,7 @@ export interface LossRecord {
   readonly reached: LogPosition;
   /** The committed configuration at that time, if it is known. The remaining log may have an older one or none. */
   readonly configuration?: IndexedConfiguration | undefined;
-  /** The position that a candidate's log must have, as long as another server may have the entries. */
+  /** The position that a candidate's log must have, until the entries are back or the loss is accepted. */
   readonly awaited?: LogPosition | undefined;
   /**
    * The highest term that the awaited entry can have. It is set if only a file's name proves that entry, in which case
@@ -62,8 +62,8 @@ export class EntryLoss {
   readonly #terms: LogTerms;
   /** Called with each new record, which must be durable before the next vote. */
   readonly #save: (record: LossRecord | undefined) => void;
-  /** The last position of each voter's log since this server last had a leader, by ID. */
-  readonly #heard = new Map<string, LogPosition>();
+  /** The end of each voter's log in its latest election message, by ID. `atMs` is monotonic. */
+  readonly #heard = new Map<string, { readonly last: LogPosition; readonly atMs: number }>();
   #record: LossRecord | undefined;
 
   constructor(
@@ -87,16 +87,33 @@ export class EntryLoss {
     return this.#isLackedBy(this.#terms.last) ? this.#record!.awaited : undefined;
   }
 
+  /**
+   * The ID of the voter with the most complete log, if this server has accepted a loss and has less. The operator accepts
+   * on one server after the other, and the first two must not discard entries that the third still has.
+   */
+  get preferredVoter(): string | undefined {
+    if (this.missing !== undefined || !this.#isShorterThanBefore) return undefined;
+    const [best] = [...this.#heard].toSorted(([, a], [, b]) => comparePositions(b.last, a.last));
+    return best !== undefined && comparePositions(best[1].last, this.#terms.last) > 0 ? best[0] : undefined;
+  }
+
+  /** Whether this server must not campaign. */
+  get isWaiting(): boolean {
+    return this.missing !== undefined || this.preferredVoter !== undefined;
+  }
+
   /** Returns the position that a candidate with this last entry needs for this server's vote. */
   requiredOf(candidate: LogPosition): LogPosition {
-    return this.missing === undefined ? this.#terms.last : this.#awaitedFor(candidate);
+    if (this.missing !== undefined) return this.#awaitedFor(candidate);
+    const { preferredVoter } = this;
+    return preferredVoter === undefined ? this.#terms.last : this.#heard.get(preferredVoter)!.last;
   }
 
   /** Returns the configuration for elections. It is `latest`, unless a later one was among the lost entries. */
   electorate(latest: IndexedConfiguration): IndexedConfiguration {
     const record = this.#record;
     if (record?.configuration === undefined || record.configuration.index <= latest.index) return latest;
-    return comparePositions(this.#terms.last, record.reached) < 0 ? record.configuration : latest;
+    return this.#isShorterThanBefore ? record.configuration : latest;
   }
 
   status(latest: IndexedConfiguration): LossStatus | undefined {
@@ -113,26 +130,14 @@ export class EntryLoss {
     this.#update(withLoss(this.#record, reached, configuration));
   }
 
-  /** Records that a voter's log ends at `position` or earlier. */
-  heard(id: string, position: LogPosition): void {
-    if (this.missing !== undefined) this.#heard.set(id, position);
+  /** Records that a voter's log ends at `last` or earlier. */
+  heard(id: string, last: LogPosition, nowMs: number): void {
+    if (this.#record !== undefined) this.#heard.set(id, { last, atMs: nowMs });
   }
 
-  /** A leader changes the other logs, so their earlier positions prove nothing. */
-  leaderSeen(): void {
-    if (this.#heard.size > 0) this.#heard.clear();
-  }
-
-  /** Gives up the entries that no voter has, and then waits only for the most complete log that remains. */
-  judgeVoters(latest: IndexedConfiguration): void {
-    const { missing } = this;
-    if (missing === undefined) return;
-    const voters = votersOf(this.electorate(latest).configuration);
-    if (voters.length === 0 || this.#possibleHolders(voters).length > 0) return;
-    const best = latestOf([this.#terms.last, ...voters.flatMap(({ ID }) => this.#heard.get(ID) ?? [])]);
-    const awaited = comparePositions(best, this.#terms.last) > 0 ? best : undefined;
-    const lost = merged(this.#record!.lost, rangeAfter(best, missing));
-    this.#update({ ...this.#record!, awaited, termMax: undefined, lost });
+  /** Forgets the positions that were heard up to this time, because their voters have stopped or have had a leader. */
+  forgetVoters(throughMs: number): void {
+    for (const [id, { atMs }] of this.#heard) if (atMs <= throughMs) this.#heard.delete(id);
   }
 
   /** Ends the wait when the log is committed and durable up to `index`, which is at or beyond the awaited position. */
@@ -160,9 +165,13 @@ export class EntryLoss {
     if (this.#record !== undefined && comparePositions(snapshot, this.#record.reached) > 0) this.accept();
   }
 
+  get #isShorterThanBefore(): boolean {
+    return this.#record !== undefined && comparePositions(this.#terms.last, this.#record.reached) < 0;
+  }
+
   #possibleHolders(voters: readonly Server[]): readonly Server[] {
     return voters.filter(({ ID }) => {
-      const last = this.#heard.get(ID);
+      const last = this.#heard.get(ID)?.last;
       return ID !== this.#id && (last === undefined || !this.#isLackedBy(last));
     });
   }

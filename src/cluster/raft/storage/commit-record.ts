@@ -4,8 +4,8 @@
  * before it has lost entries, and the configuration says which other servers may have them.
  *
  * The position is only a lower bound, so a missing, old or damaged record only hides such a loss. The file is synced
- * only when it is closed, and when the configuration changes, because an outdated list of voters could let the server
- * give up entries that a new voter has. It is overwritten in place, which usually works even on a full disk.
+ * only when it is closed, and when the configuration changes, because an outdated list of voters would hide a new
+ * voter that has the entries. It is overwritten in place, which usually works even on a full disk.
  *
  * Format (little-endian): index (f64), term (f64), CRC-32C of both (u32). Then optionally: the configuration's index (f64),
  * its length (u32), its msgpack encoding, and the CRC-32C of those three XOR the first checksum (u32). Releases up to 0.7.0
@@ -57,19 +57,8 @@ export class CommitRecord {
     this.recoveredConfiguration = recovered.configuration;
   }
 
-  static async open(
-    disk: Disk,
-    path: string,
-    clock: Clock,
-    { ignoresConfiguration = false } = {},
-  ): Promise<CommitRecord> {
-    const content = await readContent(disk, path).catch(() => noContent);
-    return new CommitRecord(
-      disk,
-      path,
-      clock,
-      ignoresConfiguration ? { ...content, configuration: undefined } : content,
-    );
+  static async open(disk: Disk, path: string, clock: Clock): Promise<CommitRecord> {
+    return new CommitRecord(disk, path, clock, await readContent(disk, path).catch(() => noContent));
   }
 
   /** Writes the position in the background. */
@@ -160,11 +149,6 @@ function writeChecksum(bytes: Buffer, offset: number): void {
 
 function hasChecksum(bytes: Buffer, offset: number): boolean {
   return offset + checksumBytes <= bytes.length && bytes.readUInt32LE(offset) === checksumBefore(bytes, offset);
-}
-
-/** Returns the position in the record, or the start of the log if the record is missing or damaged. */
-export async function readCommitPosition(disk: Disk, path: string): Promise<LogPosition> {
-  return (await readContent(disk, path).catch(() => noContent)).position;
 }
 
 async function readContent(disk: Disk, path: string): Promise<Content> {

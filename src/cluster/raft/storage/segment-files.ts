@@ -5,7 +5,7 @@ import { diskFailureOf } from './disk-error-retry.ts';
 import type { LogContents } from './log-contents.ts';
 import { recreateFolder } from './recreate-folder.ts';
 import { findRecord, markType, readRecord, segmentHeader } from './segment-format.ts';
-import { LogCorruptionError, recoveryAdvice } from './store-interfaces.ts';
+import { LogCorruptionError, missingFileAdvice, recoveryAdvice } from './store-interfaces.ts';
 
 export interface Segment {
   readonly path: string;
@@ -126,11 +126,6 @@ export async function listSegments(disk: Disk, directory: string): Promise<reado
   return names.map((name) => `${directory}/${name}`);
 }
 
-/** Returns whether a segment was compressed or renamed, as a rotation of log files does. */
-export async function hasRotatedSegment(disk: Disk, directory: string): Promise<boolean> {
-  return (await disk.list(directory)).some((name) => /^\d{20}\.log./.test(name));
-}
-
 export function firstIndexOf(path: string): number {
   return Number(path.slice(-24, -4));
 }
@@ -146,9 +141,17 @@ export function hasOtherHeader(bytes: Uint8Array): boolean {
   return !start.subarray(0, keptBytes).equals(segmentHeader.subarray(0, keptBytes));
 }
 
+export interface LoadedSegments {
+  /** It has at least one segment. */
+  readonly segments: Segment[];
+  /** The last bytes of the last segment, which may not have been synced. */
+  readonly lastWrite: Uint8Array;
+  /** The files without entries that a server has created while it waited for the files that are now back. */
+  readonly placeholders: readonly string[];
+}
+
 /**
  * Reads and verifies all segments without changing them, and adds their entries to `contents`.
- * @returns The segments, of which there is at least one, and the last bytes that may not have been synced.
  * @throws LogCorruptionError with the file, offset and index of the damage.
  */
 export async function loadSegments(
@@ -156,26 +159,32 @@ export async function loadSegments(
   directory: string,
   contents: LogContents,
   logger: Logger,
-): Promise<{ readonly segments: Segment[]; readonly lastWrite: Uint8Array }> {
+): Promise<LoadedSegments> {
   const paths = await listSegments(disk, directory);
   const segments: Segment[] = [];
+  const placeholders: string[] = [];
   let lastWrite: Uint8Array = segmentHeader;
   for (const path of paths) {
     const firstIndex = firstIndexOf(path);
     const segment = emptySegment(directory, firstIndex);
-    lastWrite = await loadSegment(disk, segment, path === paths.at(-1), contents, logger);
+    const written = await loadSegment(disk, segment, path === paths.at(-1), contents, logger);
     const before = segments.at(-1);
     const expected = before === undefined ? firstIndex : before.firstIndex + before.offsets.length;
+    if (firstIndex < expected && segment.inode !== undefined && segment.offsets.length === 0) {
+      placeholders.push(path);
+      continue;
+    }
     if (firstIndex !== expected) {
       throw new LogCorruptionError(
         `raft log: the segment that starts at entry ${expected} is missing: ${before!.path} ends before it and ` +
-          `${path} starts at ${firstIndex}; ${recoveryAdvice}`,
+          `${path} starts at ${firstIndex}; ${missingFileAdvice}`,
       );
     }
     segments.push(segment);
+    lastWrite = written;
   }
   if (segments.length === 0) segments.push(emptySegment(directory, 1));
-  return { segments, lastWrite };
+  return { segments, lastWrite, placeholders };
 }
 
 /**

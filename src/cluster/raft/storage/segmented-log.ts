@@ -21,11 +21,26 @@ import { type DiskErrorRetry, diskFailureOf } from './disk-error-retry.ts';
 import { LogContents } from './log-contents.ts';
 import { LogFolder } from './log-folder.ts';
 import { recreateFolder } from './recreate-folder.ts';
-import { emptySegment, listSegments, loadSegments, readEntries, type Segment, writeEnd } from './segment-files.ts';
+import {
+  emptySegment,
+  listSegments,
+  type LoadedSegments,
+  loadSegments,
+  readEntries,
+  type Segment,
+  writeEnd,
+} from './segment-files.ts';
 import { checksumAt, markType, recordSize, segmentHeader, writeRecord } from './segment-format.ts';
 import { inspectFile } from './segment-inspection.ts';
 import { salvageSegments, writeSegment } from './segment-repair.ts';
-import { LogCompactedError, LogCorruptionError, type LogStore, replacedFileCode } from './store-interfaces.ts';
+import {
+  changeAtOnce,
+  LogCompactedError,
+  LogCorruptionError,
+  type LogStore,
+  replacedFileCode,
+  type ScheduleChange,
+} from './store-interfaces.ts';
 
 /** The size at which a segment is closed. It is small enough to read whole and large enough to make rotation rare. */
 const segmentBytesDefault = 16 * 1024 * 1024;
@@ -75,6 +90,7 @@ export interface SegmentedLogOptions {
   readonly snapshot?: LogPosition;
   /** Called with the entries that the files have, before any file is changed. It throws to prevent the opening. */
   readonly verify?: (contents: LogContents) => Promise<void>;
+  readonly schedule?: ScheduleChange;
   /** The size at which a new segment is started. */
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
@@ -106,6 +122,8 @@ export class SegmentedLog implements LogStore {
    */
   readonly #queuedTruncations: number[] = [];
   #reached: LogPosition = logStart;
+  /** Whether the opening has made its changes to the files. Until then, `close` leaves them unchanged too. */
+  #isResumed = false;
   #isDamaged = false;
   /** Whether the segments are parts of the damaged files that `open` has found. The operator may have put those back. */
   #isSalvaged = false;
@@ -143,10 +161,10 @@ export class SegmentedLog implements LogStore {
    * @throws LogCorruptionError with the file, offset and index of the damage.
    */
   static async open(options: SegmentedLogOptions): Promise<SegmentedLog> {
-    const { disk, directory, logger } = options;
+    const { disk, directory, logger, schedule = changeAtOnce } = options;
     await disk.makeDirectory(directory);
     const contents = new LogContents({ isDamaged: false });
-    let loaded: Awaited<ReturnType<typeof loadSegments>>;
+    let loaded: LoadedSegments;
     try {
       loaded = await loadSegments(disk, directory, contents, logger);
     } catch (error) {
@@ -154,23 +172,27 @@ export class SegmentedLog implements LogStore {
       return await SegmentedLog.#salvage(options, error);
     }
     await options.verify?.(contents);
-    const { segments, lastWrite } = loaded;
-    const log = new SegmentedLog(options, segments);
+    const log = new SegmentedLog(options, loaded.segments);
     await log.#folder.refresh();
     if (log.lastIndex === 0) log.#reached = { index: log.#lastIndex, term: 0 };
-    // The last write of the previous process is repeated, because after a failed sync it may exist only in the kernel's
-    // cache.
-    const written = log.#change(() =>
-      log.#step(async () => {
-        const last = segments.at(-1)!;
+    await schedule(() => log.#resume(loaded));
+    return log;
+  }
+
+  /** Repeats the last write of the previous process, because after a failed sync it may exist only in the kernel's cache. */
+  async #resume({ lastWrite, placeholders }: LoadedSegments): Promise<void> {
+    this.#isResumed = true;
+    const written = this.#change(() =>
+      this.#step(async () => {
+        await this.#folder.remove(placeholders, []);
+        const last = this.#segments.at(-1)!;
         // A file without a header may be a compressed log. It is copied, because its name proves an index.
-        if (last.inode === undefined) await log.#folder.kept.copy(last.path);
-        else await log.#inspect(last);
-        await writeEnd(disk, directory, last, lastWrite);
+        if (last.inode === undefined) await this.#folder.kept.copy(last.path);
+        else await this.#inspect(last);
+        await writeEnd(this.#disk, this.#directory, last, lastWrite);
       }),
     );
-    await (options.monitor?.unlessFailed(written) ?? written);
-    return log;
+    await (this.#monitor?.unlessFailed(written) ?? written);
   }
 
   static async #salvage(options: SegmentedLogOptions, damage: LogCorruptionError): Promise<SegmentedLog> {
@@ -313,7 +335,7 @@ export class SegmentedLog implements LogStore {
   close(): Promise<void> {
     this.#closing ??= (async () => {
       if (this.#working) await new Promise<void>((resolve) => (this.#whenIdle = resolve));
-      if (this.#failure === undefined) await this.#step(() => this.#writeMark());
+      if (this.#failure === undefined && this.#isResumed) await this.#step(() => this.#writeMark());
       await this.#closeFile();
     })();
     return this.#closing;
@@ -525,6 +547,7 @@ export class SegmentedLog implements LogStore {
     await this.#step(() => this.#disk.syncDirectory(this.#directory));
     await this.#removeSegmentsExcept(written.path, own);
     this.#isSalvaged = false;
+    this.#isResumed = true;
     this.#isDamaged = false;
     return undefined;
   }

@@ -9,7 +9,14 @@ import { type Configuration, encodePeers } from '../configuration.ts';
 import { comparePositions, type LogPosition } from '../log-entry.ts';
 import { diskFailureOf } from './disk-error-retry.ts';
 import { recreateFolder } from './recreate-folder.ts';
-import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './store-interfaces.ts';
+import {
+  changeAtOnce,
+  type ScheduleChange,
+  type SnapshotMeta,
+  type SnapshotPoint,
+  type SnapshotSink,
+  type SnapshotStore,
+} from './store-interfaces.ts';
 import { withFile } from './with-file.ts';
 
 /** The newest snapshot and one fallback are kept. */
@@ -43,6 +50,7 @@ export interface DirectorySnapshotStoreOptions {
   readonly clock: Clock;
   /** The number of snapshots to keep. */
   readonly kept?: number;
+  readonly schedule?: ScheduleChange;
 }
 
 export class DirectorySnapshotStore implements SnapshotStore {
@@ -60,10 +68,10 @@ export class DirectorySnapshotStore implements SnapshotStore {
 
   /** Opens `directory`, creating it if necessary, and removes unfinished snapshots left by a crash. */
   static async open(options: DirectorySnapshotStoreOptions): Promise<DirectorySnapshotStore> {
-    const { disk, directory } = options;
+    const { disk, directory, schedule = changeAtOnce } = options;
     await disk.makeDirectory(directory);
     for (const name of await disk.list(directory)) {
-      if (name.endsWith(temporarySuffix)) await disk.remove(`${directory}/${name}`);
+      if (name.endsWith(temporarySuffix)) await schedule(() => disk.remove(`${directory}/${name}`));
     }
     return new DirectorySnapshotStore(options);
   }

@@ -5,13 +5,15 @@
 import type { Disk, DiskFile } from '../../../base/interfaces/index.ts';
 import { crc32c, invariant } from '../../../base/lib/index.ts';
 import type { DiskErrorRetry } from './disk-error-retry.ts';
-import { type HardState, recoveryAdvice, type StableStore } from './store-interfaces.ts';
+import { changeAtOnce, type HardState, recoveryAdvice, type StableStore } from './store-interfaces.ts';
 
 /** The size of one copy of the term and vote. Each copy has a disk page of its own, so that no write touches both. */
 const copyBytes = 4096;
 const copies = [0, 1] as const;
 const fixedBytes = 32;
 const addressBytesMax = 512;
+
+const initialState: HardState = { currentTerm: 0, votedTerm: 0, votedFor: '' };
 
 interface Copy extends HardState {
   readonly generation: number;
@@ -24,6 +26,7 @@ export class FileStableStore implements StableStore {
   readonly #monitor: DiskErrorRetry | undefined;
   /** The file is closed after an error and opened again by the next attempt. */
   #file: DiskFile | undefined;
+  #isCreated = false;
   #isEntryDurable = false;
   #generation = 0;
   #writing: Promise<void> = Promise.resolve();
@@ -39,13 +42,24 @@ export class FileStableStore implements StableStore {
    * Opens the file, creating it if necessary. Its directory must exist.
    * @param monitor Repeats failed writes. Without it, the first failure is final.
    */
-  static async open(disk: Disk, directory: string, name: string, monitor?: DiskErrorRetry): Promise<FileStableStore> {
+  static async open(
+    disk: Disk,
+    directory: string,
+    name: string,
+    monitor?: DiskErrorRetry,
+    schedule = changeAtOnce,
+  ): Promise<FileStableStore> {
     const store = new FileStableStore(disk, directory, name, monitor);
-    store.#file = await disk.open(store.#path, { create: true, durable: true });
+    store.#isCreated = (await disk.list(directory)).includes(name);
+    await schedule(async () => {
+      store.#file ??= await disk.open(store.#path, { create: true, durable: true });
+      store.#isCreated = true;
+    });
     return store;
   }
 
   async read(): Promise<HardState> {
+    if (!this.#isCreated) return initialState;
     const file = await this.#openFile();
     const found: Copy[] = [];
     for (const copy of copies) {
@@ -61,7 +75,7 @@ export class FileStableStore implements StableStore {
       if (size > copyBytes) {
         throw new Error(`${this.#path}: both copies of the term and the vote are damaged; ${recoveryAdvice}`);
       }
-      return { currentTerm: 0, votedTerm: 0, votedFor: '' };
+      return initialState;
     }
     this.#generation = newest.generation;
     return { currentTerm: newest.currentTerm, votedTerm: newest.votedTerm, votedFor: newest.votedFor };

@@ -19,7 +19,14 @@ export interface RaftStores {
   readonly lossFile?: LossFile;
   /** The disk monitor for the `log` and `stable` stores. If there is no monitor, a disk error stops the server. */
   readonly monitor?: DiskErrorRetry;
+  /** Makes the changes to the files that the opening has deferred. It must be called before the first write. */
+  readonly completeOpening?: () => Promise<void>;
 }
+
+/** Receives a change that a store needs before its first write, and makes it now or later. */
+export type ScheduleChange = (change: () => Promise<void>) => Promise<void> | void;
+
+export const changeAtOnce: ScheduleChange = (change) => change();
 
 /**
  * The Raft log. Changes are visible to `read` immediately, are written in order and are durable when their promise
@@ -94,6 +101,9 @@ export const recoveryAdvice =
   'stop this server, move all contents of its data directory elsewhere, including the file node-id, and start it again, ' +
   'so that it joins with a new node ID and copies the state from the other servers. If it is the only server, restore a ' +
   'snapshot afterwards with "portolan snapshot restore"';
+
+/** The remedy for a missing file that prevents a start. */
+export const missingFileAdvice = `if files were moved or compressed, put them back. Otherwise, ${recoveryAdvice}`;
 
 /** Data that was acknowledged as durable cannot be read back. */
 export class LogCorruptionError extends Error {

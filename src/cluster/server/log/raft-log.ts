@@ -123,7 +123,8 @@ export class RaftLog implements Consensus {
     return this.#node.configuration.index;
   }
   get peers(): readonly string[] {
-    return this.configuration.Servers.map(({ Address }) => Address);
+    // A server that has lost its whole log still names its peers, so that empty servers bootstrap no new cluster with it.
+    return this.#node.electorate.Servers.map(({ Address }) => Address);
   }
   get lastContactNs(): number {
     return ageNs(this.#node.lastContactMs);

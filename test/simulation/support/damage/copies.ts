@@ -53,6 +53,13 @@ export class Copies {
     await hosts.start(host);
   }
 
+  /** Stops a server, and puts back the log files that were removed from it. */
+  async putFilesBack(host: Host): Promise<void> {
+    await this.#hosts.stop(host, 'clean stop');
+    this.#write(host, host.removedFiles);
+    host.removedFiles.clear();
+  }
+
   /** Requires that each acknowledged write of the returned files is in its server's state, or still in a file. */
   checkReturnedWrites(): void {
     const hosts = this.#hosts;

@@ -46,8 +46,8 @@ export class DamageSimulation {
   constructor(seed: number) {
     this.#random = new SeededRandom(seed).fork();
     this.#hosts = new Hosts(seed, clusterSizes[seed % clusterSizes.length]!, this.#random.fork());
-    this.#operator = new Operator(this.#hosts, this.#random.fork());
     this.#copies = new Copies(this.#hosts, this.#random.fork());
+    this.#operator = new Operator(this.#hosts, this.#copies, this.#random.fork());
   }
 
   /**

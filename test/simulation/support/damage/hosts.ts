@@ -1,5 +1,6 @@
 /** Starts, stops and damages the servers of a simulated cluster, and tells the oracle what happens to their files. */
 import { dirname } from 'node:path/posix';
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Disk, FileStore, ProblemReport } from '../../../../src/base/interfaces/index.ts';
 import { resolveNodeId } from '../../../../src/agent/startup/node-id.ts';
 import { byteStringFromUtf8, messageOf, nsPerMs } from '../../../../src/base/lib/index.ts';
@@ -133,6 +134,7 @@ export class Hosts {
     if (machine.process !== undefined || host.isGone) return;
     const committed = findCommitProof(machine.disk);
     this.#recordProofs(host, [...(await findSyncedProofs(machine.disk)), ...committed]);
+    const filesBefore = readRaftFiles(machine);
     try {
       host.refusal = undefined;
       await this.cluster.join(machine);
@@ -140,6 +142,11 @@ export class Hosts {
       host.refusal = messageOf(error);
       this.note(`${machine.name} refuses to start: ${host.refusal}`);
       if (host.isIntact) this.fail(`${machine.name} refuses to start with intact files`);
+      // A recovery with peers.json notices only after the repair of the log that no state is left.
+      const mayChangeFiles = host.refusal.includes('no state to recover');
+      if (!mayChangeFiles && !isDeepStrictEqual(readRaftFiles(machine), filesBefore)) {
+        this.fail(`${machine.name} has changed files although it refuses to start`);
+      }
       return;
     }
     host.hasStartedSinceDamage = true;
@@ -295,6 +302,9 @@ export class Hosts {
 
   #collectReports(): void {
     for (const host of this.running) {
+      const { role, health } = host.machine.process!.node;
+      if (health.loss?.missing !== undefined && role !== 'follower') this.fail(`${host.machine.name} is a ${role}`);
+      if (health.loss?.lost !== undefined && this.all.length === 1) this.fail('the only server has given up entries');
       for (const { code, cause, subject } of this.problemsOf(host)) {
         if (code !== 'raft_entries_lost' && code !== 'raft_log_damaged') continue;
         if (host.isPristine) this.fail(`${host.machine.name} reports ${code} without damage`);
@@ -321,6 +331,12 @@ export class Hosts {
     const problems = this.problemsOf(host).map(({ code, cause, remedy }) => `\n  ${code}: ${cause} ${remedy}`);
     return `${this.#describePosition(host)} ${process.node.stats()['latest_configuration']}${problems.join('')}`;
   }
+}
+
+/** It omits the instructions for the operator, which every start writes if they are missing. */
+function readRaftFiles({ disk }: Machine): Files {
+  const paths = disk.files().filter((path) => path.startsWith('raft/') && path !== 'raft/peers.info');
+  return new Map(paths.map((path) => [path, disk.readFile(path)]));
 }
 
 function newDirectory(): Omit<Host, 'machine'> {

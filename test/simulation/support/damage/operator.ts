@@ -4,6 +4,7 @@ import { quorumOf, votersOf } from '../../../../src/cluster/raft/index.ts';
 import type { SavedState } from '../../../../src/cluster/server/log/command-log.ts';
 import { streamOf } from '../../../../src/cluster/server/log/memory-log.ts';
 import type { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import type { Copies } from './copies.ts';
 import { movedFolder } from './files.ts';
 import type { Host, Hosts } from './hosts.ts';
 
@@ -26,6 +27,7 @@ interface Advice {
 
 export class Operator {
   readonly #hosts: Hosts;
+  readonly #copies: Copies;
   readonly #random: SeededRandom;
   #movedFiles = 0;
   #backup: SavedState | undefined;
@@ -62,6 +64,18 @@ export class Operator {
       name: 'restart with the new files',
       pattern: /The next start uses the new files\. First save the current state/,
       follow: (host) => this.#saveAndStop(host),
+    },
+    {
+      name: 'restart with the returned files',
+      pattern: /If you have put the lost files back, restart this server/,
+      follow: (host) => this.#hosts.stop(host, 'clean stop'),
+    },
+    {
+      name: 'put the files back',
+      pattern: /were moved or compressed, stop this server, put them back/,
+      // In the other cases, the operator finds the files only later.
+      applies: ({ removedFiles }) => removedFiles.size > 0 && this.#random.chance(0.3),
+      follow: (host) => this.#copies.putFilesBack(host),
     },
     {
       name: 'move the directory',
@@ -125,11 +139,15 @@ export class Operator {
     },
     { name: 'wait', pattern: /[Cc]heck (?:retry_join and )?the problems that|Run "portolan doctor" on the leader/ },
     { name: 'wait', pattern: /Check that the server is running|Fix the disk problem that the other server reports/ },
-    { name: 'wait', pattern: /Follow the remedy of the problem raft_entries_lost/ },
+    {
+      name: 'wait',
+      pattern: /Follow the remedy of the problem raft_entries_lost|and accept its loss too if it reports one/,
+    },
   ];
 
-  constructor(hosts: Hosts, random: SeededRandom) {
+  constructor(hosts: Hosts, copies: Copies, random: SeededRandom) {
     this.#hosts = hosts;
+    this.#copies = copies;
     this.#random = random;
   }
 
@@ -238,10 +256,10 @@ export class Operator {
     hosts.oracle.recordRecovery();
   }
 
-  /** A report can always be cleared. A server that still waits may accept the loss only if a voter is gone for good. */
+  /** A report can always be cleared. A server that still waits accepts the loss unless a remaining voter may have a copy. */
   #mayAcceptLoss({ machine }: Host): boolean {
     const { missing } = machine.process?.node.health.loss ?? {};
-    return missing === undefined || missing.unheard.some(({ ID }) => !this.#exists(ID));
+    return missing === undefined || missing.unheard.length === 0 || missing.unheard.some(({ ID }) => !this.#exists(ID));
   }
 
   #mayMoveDirectory(host: Host, text: string): boolean {

@@ -142,9 +142,11 @@ test('a power cut at any time of a repair loses nothing without a report', { tag
     cluster.crash('a');
     const hasSnapshot = disk.files().some((path) => path.endsWith('meta.json') && !path.includes('.tmp'));
     const restarted = await cluster.start('a');
+    const isReported = restarted.health.loss !== undefined;
+    if (isReported) await cluster.acceptLoss('a');
     await cluster.settle((await cluster.leader()).barrier());
     const { applied } = cluster.machines.get('a')!;
-    const result = { isReported: restarted.health.loss !== undefined, kept: applied.slice(0, acknowledged.length) };
+    const result = { isReported, kept: applied.slice(0, acknowledged.length) };
     expect(result, `after ${delayMs} ms`).toEqual({ isReported: !hasSnapshot, kept: hasSnapshot ? acknowledged : [] });
     if (hasSnapshot) completeRuns++;
   }

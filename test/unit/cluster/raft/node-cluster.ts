@@ -92,6 +92,14 @@ export class Cluster {
     for (const path of this.segments(id)) this.disks.get(id)!.writeFile(path, Buffer.alloc(0));
   }
 
+  /** Creates the file that accepts the loss of each server, and waits until they have noticed it. */
+  async acceptLoss(...ids: readonly string[]): Promise<void> {
+    for (const id of ids) {
+      this.disks.get(id)!.writeFile(`raft/${this.nodes.get(id)!.health.loss!.acceptanceFile}`, Buffer.alloc(0));
+    }
+    await this.clock.advance(2_100);
+  }
+
   async stop(id: string): Promise<void> {
     const node = this.nodes.get(id)!;
     this.nodes.delete(id);

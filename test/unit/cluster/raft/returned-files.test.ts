@@ -42,20 +42,22 @@ function readKeptFiles(cluster: Cluster): readonly Buffer[] {
   return [...copy(cluster)].filter(([path]) => path.includes('.kept-')).map(([, bytes]) => bytes);
 }
 
-async function stateAfterStart(cluster: Cluster): Promise<readonly string[]> {
+async function stateAfterStart(cluster: Cluster, { hasLoss = false } = {}): Promise<readonly string[]> {
   await cluster.start('a');
+  if (hasLoss) await cluster.acceptLoss('a');
   await cluster.settle((await cluster.leader()).barrier());
   await cluster.clock.advance(1_000);
   return cluster.machines.get('a')!.applied;
 }
 
-/** Stops all servers, removes their logs and starts them. @returns The log of the server a. */
+/** Stops all servers, removes their logs, starts them and accepts the loss. @returns The log of the server a. */
 async function rotateLogs(cluster: Cluster): Promise<Files> {
   const ids = [...cluster.nodes.keys()];
   for (const id of ids) await cluster.stop(id);
   const files = copy(cluster, cluster.segments('a'));
   for (const id of ids) for (const path of cluster.segments(id)) cluster.disks.get(id)!.remove(path);
   for (const id of ids) await cluster.start(id);
+  await cluster.acceptLoss(...ids);
   return files;
 }
 
@@ -69,7 +71,7 @@ describe('a stopped server', () => {
     test.each([
       ['newer', /out of the data directory: (.*?)\. To return/, numbered('new', writes)],
       ['older', /instead: (.*?), and (\S+) if it exists/, oldKeys],
-    ])('the server does not start until the operator chooses the %s history', async (_, choice, expected) => {
+    ])('the server does not start until the operator chooses the %s history', async (history, choice, expected) => {
       const cluster = await start(['saved']);
       await takeSnapshot(cluster);
       await write(cluster, oldKeys);
@@ -83,7 +85,8 @@ describe('a stopped server', () => {
       expect(refusal).toContain('different histories');
       expect(copy(cluster)).toEqual(before);
       for (const path of choice.exec(refusal)!.slice(1).join(' ').split(' ')) diskOf(cluster).remove(path);
-      expect(await stateAfterStart(cluster)).toEqual(['saved', ...expected]);
+      // The commit record still proves the newer writes, so their loss needs an acceptance too.
+      expect(await stateAfterStart(cluster, { hasLoss: history === 'older' })).toEqual(['saved', ...expected]);
     });
   });
 
@@ -95,6 +98,7 @@ describe('a stopped server', () => {
     diskOf(cluster).remove(folder);
     cluster.emptyLog('a');
     await cluster.start('a');
+    await cluster.acceptLoss('a');
     await write(cluster, ['new']);
     await cluster.stop('a');
     putBack(cluster, snapshot);
@@ -147,6 +151,27 @@ describe('a stopped server', () => {
     putBack(cluster, rotated);
     expect(await stateAfterStart(cluster)).toEqual(['new']);
     expect(readKeptFiles(cluster)).toEqual([...rotated.values()]);
+  });
+
+  test.each([
+    ['its first file is missing', /starts at entry \d+, but .* put them back/, (paths: readonly string[]) => paths[0]!],
+    ['a file in the middle is missing', /is missing: .* put them back/, (paths: readonly string[]) => paths[1]!],
+  ])('a refusal changes no file if %s, and the server starts when it is back', async (_, message, choose) => {
+    const cluster = await bootstrap(new Cluster(), ['a']);
+    const keys = numbered('key', 40);
+    await write(cluster, keys);
+    cluster.crash('a');
+    const disk = diskOf(cluster);
+    const removed = copy(cluster, [choose(cluster.segments('a'))]);
+    for (const path of [...removed.keys(), 'raft/term']) disk.remove(path);
+    disk.writeFile('raft/snapshots/2-9-1.tmp/state.bin', Buffer.from('unfinished'));
+    const last = cluster.segments('a').at(-1)!;
+    disk.writeFile(last, Buffer.concat([disk.readFile(last), Buffer.from('incomplete write')]));
+    const before = copy(cluster);
+    await expect(cluster.start('a')).rejects.toThrow(message);
+    expect(copy(cluster)).toEqual(before);
+    putBack(cluster, removed);
+    expect(await stateAfterStart(cluster)).toEqual(keys);
   });
 
   test('a log that returns without being decompressed is kept', async () => {

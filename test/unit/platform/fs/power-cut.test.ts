@@ -70,6 +70,7 @@ test("the agent's state survives a power cut", async () => {
 test("Raft's vote, log and snapshots survive a power cut", async () => {
   const directory = new PowerCutDirectory();
   const stores = await openRaftDirectory({ disk: nodeDisk(directory.root), directory: 'raft', clock, logger });
+  await stores.completeOpening!();
   const { log, stable, snapshots } = stores;
   const configuration = { Servers: [{ Suffrage: suffrage.voter, ID: 'a', Address: '10.0.0.1:8300' }] };
   await expectDurable(directory, {

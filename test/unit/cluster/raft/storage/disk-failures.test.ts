@@ -21,8 +21,13 @@ function newDisk(seed: number): void {
 
 beforeEach(() => newDisk(1));
 
-const open = () =>
-  openRaftDirectory({ disk: disk.mount(), directory: 'raft', clock, logger: quietLogger, segmentBytes: 4096 });
+async function open() {
+  const options = { disk: disk.mount(), directory: 'raft', clock, logger: quietLogger, segmentBytes: 4096 };
+  const stores = await openRaftDirectory(options);
+  await stores.completeOpening!();
+  return stores;
+}
+
 /** Each entry spans several sectors, so that a failed sync can lose a part of it. */
 const entry = (index: number) => command(index, 'x'.repeat(3000));
 const seeds = Array.from({ length: 20 }, (_, seed) => seed);
