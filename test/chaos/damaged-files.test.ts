@@ -1,6 +1,7 @@
 // Runs histories of simulation/damaged-files on three real servers, also beside Consul, and resets a server's host while
 // it receives a snapshot.
-import { cpSync, readdirSync, readFileSync, truncateSync, watch, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFailed, test } from 'vitest';
 import { type HttpTarget, saveSnapshot } from '../helpers/agents/bulk-keys.ts';
@@ -119,6 +120,24 @@ describe.skipIf(needs === undefined)('three servers', { timeout: 300_000 }, () =
     first.start();
     for (const server of servers) await waitForKey(server, 'early/4');
     expect(await countKeys(http(first), 'early')).toBe(5);
+  });
+
+  test('empty servers bootstrap no new cluster with a server that has lost its whole log', async () => {
+    const [damaged, ...replaced] = await startServers(['portolan', 'portolan', 'portolan']);
+    await Promise.all(cluster.servers.map((server) => server.stop()));
+    emptyLogFiles(damaged.dataDir);
+    damaged.start();
+    for (const server of replaced) {
+      rmSync(server.dataDir, { recursive: true });
+      writeFileSync(server.logFile, '');
+      server.start({ node_id: randomUUID() });
+    }
+    for (const server of replaced) {
+      await expect.poll(() => server.log, { timeout: catchUpLimitMs }).toMatch(/existing cluster|bootstrapping/);
+      expect(server.log).toContain('found an existing cluster');
+    }
+    await waitForProblem(http(damaged), 'raft_entries_lost');
+    expect(await damaged.get('/v1/status/leader')).toBe('');
   });
 
   test('a clean-up of *.log files on all running servers loses nothing', async () => {
