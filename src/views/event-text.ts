@@ -1,6 +1,8 @@
 /** Formats a host's timeline events as text. */
-import { isFailedExit, type TimelineEvent } from '../base/model/index.ts';
+import { portWaitNamed } from '../base/lib/index.ts';
+import { isCheckEvent, isFailedExit, type TimelineEvent } from '../base/model/index.ts';
 import { faultLabelOf } from './findings/deployed-findings.ts';
+import { isHarmlessPortWait } from './port-waits.ts';
 
 /** The time window before a check's status change in which other events are listed as possible causes, in ms. */
 const beforeMs = 60_000;
@@ -26,7 +28,7 @@ export function describeEvent(event: TimelineEvent): string {
     case 'gone':
       return 'was deregistered';
     case 'turned':
-      return event.from === event.to ? 'failed its first check' : `changed from ${event.from} to ${event.to}`;
+      return describeResult(event);
     case 'check-set':
       return `got the check "${event.check}", which is ${event.to}`;
     case 'check-removed':
@@ -38,12 +40,43 @@ export function describeEvent(event: TimelineEvent): string {
   }
 }
 
+function describeResult({
+  from,
+  to,
+  hadResult,
+  wasStarting,
+  isStarting,
+  check,
+  previousOutput,
+}: TimelineEvent): string {
+  if (isStarting) return 'is in the start period of its HEALTHCHECK';
+  const isFirst = hadResult === false || wasStarting === true || isHarmlessPortWait(check, previousOutput);
+  return isFirst ? `had its first check result: ${to}` : `changed from ${from} to ${to}`;
+}
+
 function describeExit({ cause, exitCode, restartLoop }: TimelineEvent): string {
   const loop = restartLoop === undefined ? '' : `, in a restart loop (${restartLoop.exits} exits)`;
   if (cause === 'stopped') return exitCode === 0 ? 'was stopped' : `was stopped, with exit code ${exitCode}`;
   if (isFailedExit(cause)) return `${faultLabelOf(cause)}, with exit code ${exitCode}${loop}`;
   return `${exitCode === 0 ? 'exited' : `exited with code ${exitCode}`}${loop}`;
 }
+
+/**
+ * Returns whether a list of events has a row for this one. The addition or removal of a check matters only if it begins or
+ * ends a failure, and the container's own events say what the check of its state repeats.
+ */
+export function isListedEvent(event: TimelineEvent): boolean {
+  const { check = '', from, to, hasResult = true, hadResult = true, isStarting, wasStarting, isStateCheck } = event;
+  const wait = portWaitNamed(check);
+  if (wait !== undefined) return wait === 'failing';
+  if (isStateCheck || (isStarting && from === to)) return false;
+  const fails = (status = 'passing'): boolean => status !== 'passing';
+  return !isCheckEvent(event) || (fails(to) && hasResult && !isStarting) || (fails(from) && hadResult && !wasStarting);
+}
+
+/** Moves the exits that the agent has learned of later to their own time. */
+export const inOrderOfTime = (events: readonly TimelineEvent[]): readonly TimelineEvent[] =>
+  events.some(({ isRecovered }) => isRecovered) ? events.toSorted((a, b) => a.at - b.at) : events;
 
 export interface PrecedingEvent {
   readonly event: TimelineEvent;

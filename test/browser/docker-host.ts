@@ -41,8 +41,7 @@ export class DockerHost {
     }, 300_000);
     beforeEach(async () => {
       await this.connect();
-      const config = { node_name: 'host', ui: true, registrator: { enabled: true, ip: this.engine.hostAddress } };
-      this.agent = await TestAgent.start({ config, env: { DOCKER_HOST: `unix://${this.#socketPath}` } });
+      this.agent = await TestAgent.start({ config: this.#config, env: { DOCKER_HOST: `unix://${this.#socketPath}` } });
       ({ page: this.page, pageErrors: this.#pageErrors } = await openPage(this.#browser!));
     });
     afterEach(async () => {
@@ -60,12 +59,21 @@ export class DockerHost {
     });
   }
 
+  get #config(): object {
+    return { node_name: 'host', ui: true, registrator: { enabled: true, ip: this.engine.hostAddress } };
+  }
+
   get #socketPath(): string {
     return join(this.#directory, 'docker.sock');
   }
 
   get details(): Locator {
     return this.page.getByRole('complementary', { name: 'Details' });
+  }
+
+  async restartWith(config: object): Promise<void> {
+    this.agent.configure({ ...this.#config, ...config });
+    await this.agent.restart();
   }
 
   async connect(): Promise<void> {
@@ -99,10 +107,16 @@ export class DockerHost {
 
   /** Starts the container `NAME-1` with the service `NAME`, and waits for its registration. {@link crash} ends it. */
   async serve(name: string, ...options: string[]): Promise<void> {
-    const program = 'trap "exit 0" TERM; httpd -p 80 -h /www; until [ -e /crash ]; do sleep 0.2; done; exit 3';
+    const program =
+      'trap "exit 0" TERM; httpd -f -p 80 -h /www & echo $! >/pid; until [ -e /crash ]; do sleep 0.2; done; exit 3';
     const labels = ['-l', `SERVICE_NAME=${name}`, '-l', `SERVICE_ID=${name}`];
     await this.engine.run(`--name=${name}-1`, '-p', '80', ...labels, ...options, 'acme/one', 'sh', '-c', program);
     await expect.poll(async () => (await this.agent.get(`/v1/agent/service/${name}`)).status).toBe(200);
+  }
+
+  /** Ends the web server, and leaves the container running. */
+  async killServer(name: string): Promise<void> {
+    await this.engine.docker('exec', `${name}-1`, 'sh', '-c', 'kill $(cat /pid)');
   }
 
   async crash(name: string): Promise<void> {

@@ -1,6 +1,14 @@
 /** Renders the host's events, newest first, with one line for each event. The function is pure. */
 import type { TimelineEvent } from '../../base/model/index.ts';
-import { describeEvent, formatTime, stateOfEvent, stopPeriodsOf, withoutRepetitions } from '../../views/index.ts';
+import {
+  describeEvent,
+  formatTime,
+  inOrderOfTime,
+  isListedEvent,
+  stateOfEvent,
+  stopPeriodsOf,
+  withoutRepetitions,
+} from '../../views/index.ts';
 import { widthOf } from '../text-formatting.ts';
 import { styleOf } from './row-field-formatting.ts';
 import { type Line, styled } from './styled-text.ts';
@@ -9,8 +17,9 @@ import { type Line, styled } from './styled-text.ts';
 const shownMax = 300;
 
 export function timeline(events: readonly TimelineEvent[], nowMs: number): readonly Line[] {
-  const stops = stopPeriodsOf(events);
-  const shown = withoutRepetitions(events).slice(-shownMax).reverse();
+  const all = inOrderOfTime(events);
+  const stops = stopPeriodsOf(all);
+  const shown = withoutRepetitions(all.filter(isListedEvent)).slice(-shownMax).reverse();
   if (shown.length === 0) return [[styled('No events since the agent started.', 'dim')]];
   const rows = shown.map((event) => {
     // The subject is the name of the service or check that the event concerns. It is empty for a container event.

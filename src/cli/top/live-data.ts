@@ -144,7 +144,7 @@ export async function watchHost(
   };
   await Promise.all([
     follow('registrator'),
-    follow('timeline', { checks: true }),
+    follow('timeline', { checks: true, pauses: true }),
     repeatQuery(poll, failed('services'), waitForChange, signal),
   ]);
 }

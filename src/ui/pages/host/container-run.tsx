@@ -83,12 +83,13 @@ const hasFailed = ({ cause, exitCode = 0 }: Partial<LastExit> = {}): boolean =>
   cause === undefined ? exitCode !== 0 : isFailedExit(cause);
 
 function ExitFacts({ exit }: { readonly exit: LastExit }): JSX.Element {
-  const { exitCode, at, cause, restarts, startError } = exit;
+  const { exitCode, at, cause, restarts, startError, wasOutOfMemory } = exit;
   // A later version may report further causes.
   const causeText = cause === undefined ? undefined : (causeTexts[cause] as string | undefined);
   const facts = [
     ['Error', startError],
     ['Exit code', exitCode !== undefined && `${exitCode}${causeText === undefined ? '' : ` (${causeText})`}`],
+    ['Memory', wasOutOfMemory && cause === undefined && 'the kernel has killed a process'],
     ['Time', at !== undefined && `${clock(at)} (${age(at)} ago)`],
     ['Restarts', restarts !== undefined && String(restarts)],
   ] as const;

@@ -18,6 +18,8 @@ export interface LastExit {
   readonly cause: ExitCause | undefined;
   readonly restarts: number | undefined;
   readonly startError: string | undefined;
+  /** Docker's own fact that the kernel has killed a process of the run. Only the agent decides whether that was the cause. */
+  readonly wasOutOfMemory?: true;
 }
 
 /**
@@ -49,6 +51,6 @@ export function lastExitOf(
   const exitCode = ended?.exitCode ?? seen?.exitCode ?? verdict?.exit?.code ?? container?.exitCode;
   const at = run?.exitedMs || seen?.at;
   if (exitCode === undefined && at === undefined) return undefined;
-  const wasOutOfMemory = !isUp && container?.run?.wasOutOfMemory === true && exitCode !== 0;
-  return { exitCode, at, cause: seen?.cause ?? (wasOutOfMemory ? 'out-of-memory' : undefined), restarts, startError };
+  const wasOutOfMemory = !isUp && container?.run?.wasOutOfMemory === true;
+  return { exitCode, at, cause: seen?.cause, restarts, startError, ...(wasOutOfMemory && { wasOutOfMemory }) };
 }

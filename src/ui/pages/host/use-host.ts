@@ -2,7 +2,7 @@
 import { computed } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
-import type { HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
+import type { DetailedCheck, HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
 import { type HasSuccessor, hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
@@ -13,11 +13,14 @@ import { currentServices, flappingServices, type HostItem, hostItems } from './h
 const flapRecheckMs = 30_000;
 const flapClock = computed(() => now.value - (now.value % flapRecheckMs));
 
+export const timelinePath = '/v1/agent/timeline?checks&pauses';
+
 export interface Host {
   readonly registrator: RegistratorView;
   readonly hasSuccessor: HasSuccessor;
   readonly view: HostView;
   readonly items: readonly HostItem[];
+  readonly checks: readonly DetailedCheck[];
   readonly events: readonly TimelineEvent[];
 }
 
@@ -27,7 +30,7 @@ export interface Host {
  */
 export function useHost(): Live<Host> {
   const registrator = useLive<RegistratorView>('/v1/agent/registrator');
-  const timeline = useLive<TimelineView>('/v1/agent/timeline?checks');
+  const timeline = useLive<TimelineView>(timelinePath);
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
   const nodeAddress = useLive<AgentSelf>('/v1/agent/self').data?.Member.Addr ?? '';
@@ -50,17 +53,18 @@ export function useHost(): Live<Host> {
     if (!registrator.data || !report || !timeline.data || !checks.data || !services.data) return undefined;
     const { events } = timeline.data;
     const { engines } = registrator.data;
+    const detailed = withCheckDetails(Object.values(checks.data), registrator.data.checks);
     const view = hostView({
       history: { exits: report.exits, nowMs, hasSuccessor },
       containers: report.containers,
       deployed: registrator.data.deployed,
       services: currentServices(Object.values(services.data), engines),
-      checks: withCheckDetails(Object.values(checks.data), registrator.data.checks),
+      checks: detailed,
       events,
       nodeAddress,
     });
     const items = hostItems(view, flappingServices(events, nowMs));
-    return { registrator: registrator.data, hasSuccessor, view, items, events };
+    return { registrator: registrator.data, hasSuccessor, view, items, checks: detailed, events };
   }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs, hasSuccessor]);
   const all = [registrator, timeline, checks, services];
   const error = all.find((each) => each.error !== undefined)?.error;

@@ -1,14 +1,7 @@
 /** Lists the events of the timeline, newest first. */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../../base/model/index.ts';
-import {
-  count,
-  describeEvent,
-  isHarmlessPortWait,
-  type State,
-  stateOfEvent,
-  type StopPeriods,
-} from '../../../views/index.ts';
+import { count, describeEvent, type State, stateOfEvent, type StopPeriods } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';
 import { Row, SplitTable } from '../../components/split-table.tsx';
@@ -56,7 +49,6 @@ export function EventTable(props: {
 function EventRow(props: { readonly event: TimelineEvent; readonly node: string; readonly state: State }): JSX.Element {
   const { event, node, state } = props;
   const isFailure = state === 'critical' || state === 'warning';
-  const isFirstResult = event.hadResult === false || isHarmlessPortWait(event.check, event.previousOutput);
   return (
     <Row
       cells={[
@@ -78,12 +70,8 @@ function EventRow(props: { readonly event: TimelineEvent; readonly node: string;
             <>
               <DividerIcon state={state} />
               <b>{event.service || (event.kind.startsWith('check-') ? 'The node' : event.check) || 'Container'}</b>{' '}
-              <span class={isFailure ? stateClasses[state] : ''}>
-                {event.kind === 'turned' && isFirstResult
-                  ? `had its first check result: ${event.to}`
-                  : describeEvent(event)}
-              </span>
-              {event.to !== undefined && event.to !== 'passing' && (
+              <span class={isFailure ? stateClasses[state] : ''}>{describeEvent(event)}</span>
+              {event.to !== undefined && event.to !== 'passing' && (event.output || event.previousOutput) && (
                 <pre class="muted">
                   {event.previousOutput ? `previous output: ${event.previousOutput.trim()}\n` : ''}
                   {event.output ? `current output:  ${event.output.trim()}` : ''}

@@ -19,6 +19,7 @@ const legend = {
   critical: 'critical',
   stopping: 'maintenance',
   stopped: 'stopped',
+  paused: 'paused',
   unused: 'unused port',
   unchecked: 'no check',
   pending: 'no result',

@@ -1,6 +1,12 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
 import { portWaitNamed } from '../../../base/lib/index.ts';
-import type { CheckDetails, DetailedCheck, HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
+import type {
+  CheckDetails,
+  ContainerExit,
+  DetailedCheck,
+  HealthCheck,
+  TimelineEvent,
+} from '../../../base/model/index.ts';
 import {
   aliasedPortWaitOf,
   bySeverity,
@@ -19,9 +25,9 @@ import type { TimeRange } from './time-range.ts';
 /**
  * `unchecked` means that the service has no check, and `pending` that no result is known for this time. `stopping` means
  * maintenance mode, and `stopped` that the instance is out of service because of an orderly stop of its container.
- * `unused` means that it is out of DNS because its port is unused.
+ * `unused` means that it is out of DNS because its port is unused, and `paused` that its container is paused.
  */
-type LaneState = State | 'pending' | 'stopped' | 'unused';
+type LaneState = State | 'pending' | 'stopped' | 'paused' | 'unused';
 
 /** The states of single checks. Those that are no {@link LaneState} depend on each other. */
 type CheckState = LaneState | 'healthcheck-starting' | 'port-starting' | 'port-failing';
@@ -33,6 +39,8 @@ interface Segment extends TimeRange {
 const openEnd = Number.MAX_SAFE_INTEGER;
 const isFailing = (state: LaneState): state is 'critical' | 'warning' => state === 'critical' || state === 'warning';
 const checkKinds: ReadonlySet<TimelineEvent['kind']> = new Set(['turned', 'check-set', 'check-removed']);
+/** Two checks can have the same name, and the wait for a port keeps its ID when its name changes. */
+const checkKey = (id: string | undefined, name: string): string => JSON.stringify([id ?? name, name]);
 
 export interface Lane {
   /** The service ID. The lane of a container without a service has the container's name with a prefix. */
@@ -51,8 +59,13 @@ export interface Lane {
  * Returns a lane (the health of one instance over time) for each service instance that has an event, and for each other
  * container that has failed.
  * @param events They must include those of added and removed checks, and the causes of exits.
+ * @param exits They name the services of a container that has crashed before the first event.
  */
-export function lanesOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[]): readonly Lane[] {
+export function lanesOf(
+  events: readonly TimelineEvent[],
+  checks: readonly HealthCheck[],
+  exits: readonly ContainerExit[] = [],
+): readonly Lane[] {
   const runs = groupBy(
     events.filter(({ kind }) => kind === 'started' || kind === 'ended'),
     ({ container }) => container,
@@ -66,7 +79,7 @@ export function lanesOf(events: readonly TimelineEvent[], checks: readonly Healt
     .filter(([name, own]) => !withService.has(name) && own.some(marksFailure))
     .map(([name, own]) => ({
       id: `container ${name}`,
-      service: '',
+      service: exits.findLast(({ container }) => container === name)?.services.join(', ') ?? '',
       instance: name,
       segments: runSegments(own),
       ...failuresOf(own),
@@ -108,22 +121,29 @@ function serviceLanes(
     all.at(-1)!.push(event);
   }
   const stops = stopPeriodsOf(events);
+  const pauses = pausePeriodsOf(events);
   const checksOf = checksByService(checks.filter((check) => maintenanceOf(check) === undefined));
   const ofNode = events.filter(({ serviceId }) => serviceId === '');
   const nodeMaintenance = maintenancePeriods(ofNode);
-  const nodeFailures = segmentsOf(ofNode, checksOf(''), events[0]?.at ?? 0).filter(({ state }) => isFailing(state));
+  // An exit that the agent has missed can be older than its start.
+  const oldestMs = events.find(({ isRecovered }) => !isRecovered)?.at ?? 0;
+  const nodeFailures = segmentsOf(ofNode, checksOf(''), oldestMs, []).filter(({ state }) => isFailing(state));
   return [...registrations].map(([id, all]) => {
     const { service, container } = all.at(-1)!.at(-1)!;
     const segments = all.flatMap((own, index) => {
       const next = all[index + 1]?.[0];
       const isCurrent = next === undefined && !own.some(({ kind }) => kind === 'gone');
-      const health = segmentsOf(own, isCurrent ? checksOf(id) : [], (index === 0 ? events : own)[0]!.at).map(
+      // The first events lack the container's name if the agent has not seen its start.
+      const owner = own.find((event) => event.container !== '')?.container ?? '';
+      const ownPauses = pauses.get(owner) ?? [];
+      const health = segmentsOf(own, isCurrent ? checksOf(id) : [], index === 0 ? oldestMs : own[0]!.at, ownPauses).map(
         // A registration whose end was dropped is drawn up to its last event.
         (segment) => (next !== undefined && segment.to === openEnd ? { ...segment, to: own.at(-1)!.at } : segment),
       );
       const maintenance = [...nodeMaintenance, ...maintenancePeriods(own)];
       const periods = [
-        ...(stops.get(own[0]!.container) ?? []).map((period): Segment => ({ ...period, state: 'stopped' })),
+        ...ownPauses.map((period): Segment => ({ ...period, state: 'paused' })),
+        ...(stops.get(owner) ?? []).map((period): Segment => ({ ...period, state: 'stopped' })),
         ...nodeFailures,
         ...maintenance.map((period): Segment => ({ ...period, state: 'stopping' })),
       ];
@@ -145,27 +165,25 @@ function segmentsOf(
   events: readonly TimelineEvent[],
   checks: readonly DetailedCheck[],
   oldestMs: number,
+  pauses: readonly TimeRange[],
 ): readonly Segment[] {
   // This finds the initial state of each check. A check without an event has always had its current status. A check
   // with events started in the `from` state of its first event, and did not exist before an event without one.
-  const states = new Map(checks.map((it) => [it.Name, drawnState(it.Name, it.Status, it.Output, it)]));
-  // A first critical result may lack an event, so the state after a check's addition is taken from what follows it.
+  const states = new Map(
+    checks.map((it) => [checkKey(it.CheckID, it.Name), drawnState(it.Name, it.Status, it.Output, it)]),
+  );
+  // The check of the container's state gets its output after its addition, so that state is taken from what follows it.
   const stateAfter = new Map<TimelineEvent, CheckState | undefined>();
   for (const event of events.filter(({ kind }) => checkKinds.has(kind)).reverse()) {
-    const { check = '', from, previousOutput = '' } = event;
-    stateAfter.set(event, states.get(check));
-    if (event.isInitial) states.set(check, states.get(check) ?? drawnState(check, event.to!, event.output!, event));
-    else if (from === undefined) states.delete(check);
-    else
-      states.set(
-        check,
-        drawnState(check, from, previousOutput, {
-          hasResult: event.hadResult ?? true,
-          isStarting: event.wasStarting ?? false,
-        }),
-      );
+    const { check = '', from, to = '', output = '', previousOutput = '', isStateCheck } = event;
+    const key = checkKey(event.checkId, check);
+    const before = { hasResult: event.hadResult ?? true, isStarting: event.wasStarting ?? false };
+    stateAfter.set(event, states.get(key));
+    if (event.isInitial && !isStateCheck) states.set(key, drawnState(check, to, output, event));
+    else if (from === undefined || (isStateCheck && from === 'passing')) states.delete(key);
+    else states.set(key, drawnState(check, from, previousOutput, before));
   }
-  // A check that has never changed its status leaves no trace once its service is gone.
+  // A check that has never had a result leaves no trace once its service is gone.
   const mayHaveCheck = events[0]?.hasCheck ?? events.some(({ kind }) => kind === 'gone');
   const withoutKnownCheck = states.size === 0 && mayHaveCheck ? 'pending' : 'unchecked';
   const segments: Segment[] = [];
@@ -178,9 +196,13 @@ function segmentsOf(
     const { kind, at, check = '', to = '', output = '' } = event;
     if (kind === 'gone' || checkKinds.has(kind)) endSegment(at);
     if (kind === 'gone') return segments;
-    if (kind === 'turned') states.set(check, stateOfResult(to, output));
-    if (kind === 'check-set') states.set(check, stateAfter.get(event) ?? drawnState(check, to, output, event));
-    if (kind === 'check-removed') states.delete(check);
+    if (!checkKinds.has(kind)) continue;
+    const key = checkKey(event.checkId, check);
+    // The check of the container's state says nothing about health while it passes.
+    if (kind === 'check-removed' || (event.isStateCheck && to === 'passing')) states.delete(key);
+    else if (!event.isStateCheck) states.set(key, drawnState(check, to, output, event));
+    else if (pauses.some((pause) => pause.from <= at && at <= pause.to)) states.set(key, 'paused');
+    else states.set(key, stateAfter.get(event) ?? stateOfResult(to, output));
   }
   endSegment(openEnd);
   return segments;
@@ -189,10 +211,21 @@ function segmentsOf(
 /** Checks fail as a matter of course while their container is stopping, so that state prevails. */
 function combinedState(states: readonly CheckState[]): LaneState {
   const firstOf = (...wanted: LaneState[]): LaneState | undefined => wanted.find((state) => states.includes(state));
-  const prevailing = firstOf('stopped', 'critical', 'unused');
+  const prevailing = firstOf('stopped', 'paused', 'critical', 'unused');
   if (prevailing !== undefined) return prevailing;
   if (states.includes('port-failing')) return states.includes('healthcheck-starting') ? 'pending' : 'critical';
-  return states.includes('port-starting') ? 'pending' : (firstOf('warning', 'passing') ?? 'pending');
+  return states.includes('port-starting') ? 'pending' : (firstOf('warning', 'pending', 'passing') ?? 'pending');
+}
+
+/** Returns the pauses of each container, by its name. */
+function pausePeriodsOf(events: readonly TimelineEvent[]): ReadonlyMap<string, readonly TimeRange[]> {
+  const ofContainers = events.filter(({ kind }) => ['paused', 'resumed', 'started', 'ended'].includes(kind));
+  return new Map(
+    [...groupBy(ofContainers, ({ container }) => container)].map(([name, own]) => [
+      name,
+      own.flatMap(({ kind, at }, index) => (kind === 'paused' ? { from: at, to: own[index + 1]?.at ?? openEnd } : [])),
+    ]),
+  );
 }
 
 /** @param events The events of one registration, or of the node. */
@@ -206,8 +239,9 @@ function maintenancePeriods(events: readonly TimelineEvent[]): readonly TimeRang
   return periods;
 }
 
-/** An orderly stop explains the failures during it. Any other period applies unless a check was failing at least as severely. */
+/** An orderly stop or a pause explains the failures during it. Any other period applies unless a check was failing at least as severely. */
 function prevails(period: LaneState, state: LaneState): boolean {
+  if (period === 'paused') return true;
   if (period === 'stopped') return isFailing(state);
   if (state === 'warning') return period === 'critical';
   return state === 'passing' || state === 'unchecked' || state === 'pending';
@@ -260,7 +294,7 @@ export function lanesInRange(lanes: readonly Lane[], range: TimeRange): readonly
       const crashes = lane.crashes.filter(({ at }) => at >= range.from && at <= range.to);
       const worst = worstOf(
         segments.map(({ state }) =>
-          state === 'pending' || state === 'stopped' || state === 'unused' ? 'unchecked' : state,
+          state === 'pending' || state === 'stopped' || state === 'paused' || state === 'unused' ? 'unchecked' : state,
         ),
       );
       return { ...lane, segments, loops: clip(lane.loops), crashes, worst };

@@ -1,10 +1,17 @@
 /** The timeline of this host. The summary, the lanes and the event list all show the same time range. */
 import type { JSX } from 'preact';
-import { useEffect, useMemo } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../../http/index.ts';
-import { portWaitNamed } from '../../../base/lib/index.ts';
-import type { HealthCheck, TimelineEvent } from '../../../base/model/index.ts';
-import { formatDuration, marksFailure, type State, stopPeriodsOf, withoutRepetitions } from '../../../views/index.ts';
+import type { TimelineEvent } from '../../../base/model/index.ts';
+import {
+  formatDuration,
+  inOrderOfTime,
+  isListedEvent,
+  marksFailure,
+  type State,
+  stopPeriodsOf,
+  withoutRepetitions,
+} from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
@@ -12,7 +19,7 @@ import { useLive } from '../../data/live-query.ts';
 import { navigate, query } from '../../router.ts';
 import { Clauses, failingClause } from '../catalog/count-summary.tsx';
 import { urlWith } from '../catalog/filter-bar.tsx';
-import { useHost } from '../host/use-host.ts';
+import { timelinePath, useHost } from '../host/use-host.ts';
 import { EventTable } from './event-table.tsx';
 import { LaneChart } from './lane-chart.tsx';
 import { lanesInRange, lanesOf } from './lanes.ts';
@@ -36,9 +43,7 @@ const steps: readonly (readonly [string, (range: TimeRange) => TimeRange])[] = [
 ];
 
 export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
-  const timeline = useLive<TimelineView>('/v1/agent/timeline?checks');
-  const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
-  useEffect(() => checks.refresh(), [timeline.data]);
+  const timeline = useLive<TimelineView>(timelinePath);
   const title = `Timeline of ${node}`;
   return (
     <Loaded
@@ -50,7 +55,7 @@ export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
     >
       {({ events }) =>
         events.length > 0 ? (
-          <Timeline title={title} node={node} events={events} checks={checks.data} />
+          <Timeline title={title} node={node} events={events} />
         ) : (
           <div class="title">
             <h1>{title}</h1>
@@ -74,31 +79,22 @@ function selectedRange(events: readonly TimelineEvent[], nowMs: number): { range
   return { range: fitRange(times, nowMs, preset === 'all' ? Infinity : hourMs), preset };
 }
 
-/** The addition or removal of a check matters to a reader only if it begins or ends a failure. */
-function isWorthARow({ kind, check = '', from, to, hasResult, hadResult }: TimelineEvent): boolean {
-  const wait = portWaitNamed(check);
-  if (wait !== undefined) return wait === 'failing';
-  const fails = (status: string | undefined, isResult = true): boolean =>
-    status !== undefined && status !== 'passing' && isResult;
-  return (kind !== 'check-set' && kind !== 'check-removed') || fails(to, hasResult) || fails(from, hadResult);
-}
-
 function Timeline(props: {
   readonly title: string;
   readonly node: string;
   readonly events: readonly TimelineEvent[];
-  readonly checks: Readonly<Record<string, HealthCheck>> | undefined;
 }): JSX.Element {
-  const { title, node, checks } = props;
-  const { events } = props;
+  const { title, node } = props;
+  const host = useHost().data;
+  const events = useMemo(() => inOrderOfTime(props.events), [props.events]);
   const stops = useMemo(() => stopPeriodsOf(events), [events]);
   // The newest event's time is used if it is later than the browser's time, because the agent's clock may be ahead.
   const nowMs = Math.max(now.value, events.at(-1)!.at);
   const { range, preset } = selectedRange(events, nowMs);
-  const allLanes = useMemo(() => lanesOf(events, Object.values(checks ?? {})), [events, checks]);
+  const allLanes = useMemo(() => lanesOf(events, host?.checks ?? [], host?.registrator.exits), [events, host]);
   const lanes = lanesInRange(allLanes, range);
-  const failing = useHost().data?.view.failing ?? [];
-  const shown = events.filter((event) => event.at >= range.from && event.at <= range.to && isWorthARow(event));
+  const failing = host?.view.failing ?? [];
+  const shown = events.filter((event) => event.at >= range.from && event.at <= range.to && isListedEvent(event));
   const show = (next: TimeRange): void => {
     const { from, to } = clampRange(next, nowMs);
     navigate(urlWith({ range: '', from: String(from), to: String(to) }));

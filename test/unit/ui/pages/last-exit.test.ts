@@ -27,7 +27,7 @@ test.each<[string, ContainerExplanation | undefined, Partial<RunHistory>, object
     'that ran out of memory before the agent started',
     container('exited', { exitCode: 137, exitedMs: 8, wasOutOfMemory: true }),
     {},
-    { exitCode: 137, at: 8, cause: 'out-of-memory', restarts: 0 },
+    { exitCode: 137, at: 8, wasOutOfMemory: true, restarts: 0 },
   ],
   [
     'whose predecessor has crashed',

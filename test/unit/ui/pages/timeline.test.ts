@@ -92,6 +92,37 @@ test('a check that is added without a result and then fails is drawn as a failur
   expect(statesOf(events, [check('b', 'critical')])).toEqual(['1 unchecked', '5 critical']);
 });
 
+test('a first result that is critical stays a failure after the service is gone', () => {
+  const stateCheck = { check: 'state', isStateCheck: true, to: 'passing', output: '' } as const;
+  const events = [
+    event(1, 'registered', { hasCheck: true }),
+    event(2, 'turned', { check: 'a', from: 'critical', to: 'critical', hadResult: false }),
+    event(3, 'check-set', stateCheck),
+    event(4, 'gone'),
+  ];
+  expect(statesOf(events, [])).toEqual(['1 pending', '2 critical', '3 critical']);
+  expect(statesOf(events.toSpliced(1, 1), [])).toEqual(['1 pending', '3 pending']);
+});
+
+test('two checks with the same name do not hide each other', () => {
+  const result = (at: number, checkId: string, to: string): TimelineEvent =>
+    event(at, 'turned', { check: 'same', checkId, from: 'critical', to, hadResult: false });
+  const events = [event(1, 'registered'), result(2, 'a', 'critical'), result(3, 'b', 'passing'), event(4, 'gone')];
+  expect(statesOf(events, [])).toEqual(['1 pending', '2 critical', '3 critical']);
+});
+
+test('a pause is no failure, also while the check of the state outlasts it', () => {
+  const stateCheck = { check: 'state', isStateCheck: true } as const;
+  const events = [
+    event(1, 'registered'),
+    event(2, 'paused', { service: '', serviceId: '' }),
+    event(3, 'check-set', { ...stateCheck, to: 'critical' }),
+    event(4, 'resumed', { service: '', serviceId: '' }),
+    event(5, 'check-removed', { ...stateCheck, from: 'critical' }),
+  ];
+  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe('1 passing, 2 paused, 3 paused, 4 paused, 5 passing');
+});
+
 test('a lane is critical while a check of its node is', () => {
   const ofNode = (at: number, from: string, to: string): TimelineEvent => ({
     ...checkChangeEvent(at, 'disk', from, to),
