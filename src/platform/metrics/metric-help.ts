@@ -34,6 +34,19 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
       'Number of health checks of this agent. Those that are critical only because a port is unused have the status unused.',
       'status',
     ),
+    'agent.service.instances': gauge(
+      'instances',
+      'Instances of a service on this host, by the result of their own checks: passing, warning, critical, maintenance or unused.',
+      'service',
+      'status',
+    ),
+    'agent.container.failing': gauge(
+      '',
+      '1 for each service of a failing container on this host. The reason is a word such as crashed or restart-loop.',
+      'service',
+      'container',
+      'reason',
+    ),
     'agent.deployed.failing': gauge(
       'containers',
       'Containers of a deployed service on this host that are down, restart in a loop or fail a check.',

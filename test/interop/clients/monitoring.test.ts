@@ -53,6 +53,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     });
     await agent.start();
     await agent.request('PUT', '/v1/kv/a', 'b');
+    await agent.request('PUT', '/v1/agent/service/register', { Name: 'web' });
     await agent.dns('consul.service.consul', 'A');
     const configuration = parse(blockWith('scrape_configs')) as { scrape_configs: object[] };
     const own = {
@@ -106,7 +107,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     expect(panels.length).toBeGreaterThan(5);
     // Queries for these metrics may return nothing, because this test has no errors, containers, TLS or on-disk log.
     const isQuiet = (expr: string): boolean =>
-      /registrator_(?:error|containers)|rpc_failed|commitTime|cert_expiry/.test(expr);
+      /registrator_(?:error|containers)|container_failing|rpc_failed|commitTime|cert_expiry/.test(expr);
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {
       const wanted = expr.includes('rate(') || isQuiet(expr) ? 0 : 1;
       await waitUntil(`a response to ${expr}`, async () => (await query(expr)).length >= wanted);

@@ -22,7 +22,7 @@ import { Network } from '../../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { type Client, debianClient, describeWith } from '../../../helpers/programs/clients.ts';
 import { clusterPrerequisites } from '../../../helpers/agents/cluster-kind.ts';
-import { Prometheus } from './prometheus.ts';
+import { Prometheus } from '../../../helpers/programs/prometheus.ts';
 
 /** The time within which an agent must report a problem, in ms. Time spent waiting for a CPU is not counted. */
 const reportLimitMs = 30_000;

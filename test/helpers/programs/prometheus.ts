@@ -4,11 +4,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
-import { freePort } from '../../../helpers/free-ports.mjs';
-import type { Client } from '../../../helpers/programs/clients.ts';
-import { Program } from '../../../helpers/programs/program.ts';
+import { freePort } from '../free-ports.mjs';
+import type { Client } from './clients.ts';
+import { Program } from './program.ts';
 
-const rulesFile = resolve(import.meta.dirname, '../../../../deploy/alerts.yaml');
+const rulesFile = resolve(import.meta.dirname, '../../../deploy/alerts.yaml');
 const evaluatedLeaderMetric = 'test:evaluated_has_leader';
 
 /**
@@ -70,7 +70,7 @@ export class Prometheus {
   }
 
   /** Returns the labels of the series that an instant query selects, or none while Prometheus is starting. */
-  async #query(expression: string): Promise<readonly Labels[]> {
+  async query(expression: string): Promise<readonly Labels[]> {
     const url = `${this.#url}/api/v1/query?query=${encodeURIComponent(expression)}`;
     const response = await fetch(url).catch(() => undefined);
     if (response === undefined) return [];
@@ -82,12 +82,12 @@ export class Prometheus {
 
   /** Returns whether the latest evaluation of the alerts used a sample in which this instance has a leader. */
   async hasEvaluatedLeader(instance: string): Promise<boolean> {
-    return (await this.#query(`${evaluatedLeaderMetric}{instance="${instance}"} == 1`)).length > 0;
+    return (await this.query(`${evaluatedLeaderMetric}{instance="${instance}"} == 1`)).length > 0;
   }
 
   /** Returns the firing alerts as `NAME on INSTANCE`. */
   async firingAlerts(): Promise<readonly string[]> {
-    const alerts = await this.#query('ALERTS{alertstate="firing"}');
+    const alerts = await this.query('ALERTS{alertstate="firing"}');
     return alerts.map(({ alertname, instance }) => `${alertname} on ${instance}`);
   }
 
