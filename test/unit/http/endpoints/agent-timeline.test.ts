@@ -27,7 +27,7 @@ test('the endpoint filters events by time and container', async () => {
   const { get } = await start({}, {}, { timeline: api });
   const { status, body } = await get('/v1/agent/timeline?container=web&since=1000');
   expect([status, JSON.parse(body)]).toEqual([200, { events: [{ at: 5, kind: 'started', container: 'web' }] }]);
-  expect(filters).toEqual([{ since: 1000, container: 'web', withChecks: false }]);
+  expect(filters).toEqual([{ since: 1000, container: 'web', withChecks: false, withPauses: false }]);
   expect((await get('/v1/agent/timeline?since=yesterday')).status).toBe(400);
 });
 
