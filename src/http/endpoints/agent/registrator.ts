@@ -94,14 +94,18 @@ async function readableChecks(
   request: ApiRequest,
   selected: readonly EngineView[] | undefined,
 ): Promise<readonly ReportedCheck[]> {
+  const source = api.agent.registrator?.checks;
+  if (source === undefined) return [];
   const authorizer = await authorize(api, request);
   const services = selected?.flatMap(({ containers }) => containers).flatMap((container) => container.services);
   const names = services && new Set(services.map(({ name }) => name));
-  return (api.agent.registrator?.checks?.reportedChecks() ?? []).filter(({ service }) =>
-    service === ''
-      ? authorizer?.may('node:read', api.agent.nodeName) !== false
-      : names?.has(service) !== false && authorizer?.may('service:read', service) !== false,
-  );
+  return source
+    .reportedChecks()
+    .filter(({ service }) =>
+      service === ''
+        ? authorizer?.may('node:read', api.agent.nodeName) !== false
+        : names?.has(service) !== false && authorizer?.may('service:read', service) !== false,
+    );
 }
 
 /** Returns undefined if this engine has no such container. */

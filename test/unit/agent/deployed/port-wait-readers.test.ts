@@ -74,8 +74,9 @@ describe('an unused port', () => {
 
   test('does not let a deployment accept a container whose command fails', async () => {
     const readers = await start([], command, onlyExposed);
-    readers.host.engine.onExec = (_id, { argv }) => ({ exitCode: argv[0] === 'grep' ? 0 : 1 });
-    expect((await readers.deploy()).word).toBe('waiting');
+    readers.host.engine.onExec = (_id, { argv }) =>
+      argv[0] === 'grep' ? { exitCode: 0 } : { exitCode: 1, output: 'no database' };
+    expect(await readers.deploy()).toMatchObject({ word: 'waiting', reason: expect.stringMatching(/: no database$/) });
     await expectAgreement(readers, 'unhealthy', true);
   });
 
