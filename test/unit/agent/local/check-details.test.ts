@@ -31,7 +31,7 @@ async function start(discardsOutput = false): Promise<void> {
     const output = Buffer.from(probe.output);
     return { exitCode: probe.exitCode, output, outputBytesTotal: output.length, timedOut: false };
   };
-  const version = () => Promise.reject(probe as Error);
+  const version = () => Promise.reject(new EngineError('no response', undefined));
   const engines = [{ exec, version } as Partial<DockerEngine> as DockerEngine];
   agent = build(clock, files, { fromApi: true, fromFiles: true }, { engines }, discardsOutput);
   await agent.server.start();
