@@ -72,7 +72,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('the ship
         ...withPrograms,
         ...job,
       );
-      const command = '--label=SERVICE_CHECK_DOCKER=[ ! -e /tmp/broken ]';
+      const command = '--label=SERVICE_CHECK_DOCKER=test ! -e /tmp/broken || exit 1';
       await run(
         'web',
         '--publish=80',
@@ -93,7 +93,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('the ship
       await expectSeries(alerts, ['PortolanContainerFails cache cache-1']);
       await expectSeries('consul_agent_service_instances', ['web']);
 
-      for (const name of ['web-1', 'worker-1']) await engine.docker('exec', name, 'touch', '/tmp/broken');
+      for (const name of ['web-1', 'worker-1']) await engine.docker('exec', name, '/bin/sh', '-c', ': >/tmp/broken');
       const failing = ['cache cache-1', 'web web-1', 'worker-1'];
       await expectSeries(
         alerts,
