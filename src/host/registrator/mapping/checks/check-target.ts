@@ -52,7 +52,8 @@ export function checkTargetOf(endpoint: ServiceEndpoint, protocol: 'tcp' | 'udp'
   const own = locateWithoutServiceIp(endpoint);
   const target =
     own.kind === 'found' ? targetOfLocation(endpoint, own, protocol) : targetInContainer(endpoint, protocol);
-  return 'refused' in target ? target : { ...target, replacedHost: location.address };
+  if ('refused' in target || target.address === targetAt(registered).address) return target;
+  return { ...target, replacedHost: location.address };
 }
 
 /** @param location It comes from the engine, the host or a setting, but not from `SERVICE_IP`. */
