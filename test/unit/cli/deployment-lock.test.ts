@@ -54,7 +54,8 @@ test.each<[string[], Cluster, string, string[]]>([
   [['-release'], { owner: 'mine' }, 'released', ['DELETE dc1 7']],
   [['-release'], { owner: 'mine', conflicts: 1 }, 'released', ['DELETE dc1 7', 'DELETE dc1 7']],
   [['-release'], { owner: 'other' }, 'released', []],
-  [[], { status: 403 }, 'unavailable the reason', []],
+  [[], { status: 403 }, 'denied the reason', []],
+  [[], { status: 403, primary: 'main' }, 'denied the reason', []],
   [[], { status: 500, primary: 'main' }, 'unavailable the reason', []],
 ])('the flags %j with %j print "%s"', async (flags, cluster, line, writes) => {
   expect(await claim(flags, cluster)).toMatchObject({ exit: 0, stdout: `${line}\n`, writes });

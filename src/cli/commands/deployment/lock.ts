@@ -31,7 +31,7 @@ export const deploymentLock = command({
   summary: 'Lock a Compose project for deploy/cluster.sh',
   description: [
     'Acquires, renews or releases the lock that lets one deployment of a project run at a time. The script runs this command for you. The lock is the config entry service-defaults/PROJECT-portolan-deployment-DATACENTER, so it needs service:write and agent:read.',
-    'It prints "locked", "released", or "busy" with the version and the holder of the lock. It prints "unavailable" with the reason if the token may not write the entry, or if the primary datacenter does not respond.',
+    'It prints "locked", "released", or "busy" with the version and the holder of the lock. It prints "denied" if the token may not write the entry, and "unavailable" if the primary datacenter does not respond, each with the reason.',
   ],
   flags: {
     ...clientFlags,
@@ -57,7 +57,7 @@ export const deploymentLock = command({
     } catch (error) {
       if (!(error instanceof UnexpectedResponseError) || (error.status !== 403 && !isSecondary))
         throw new CliError(`Error locking ${args[0]}: ${messageOf(error)}`, { cause: error });
-      out(`unavailable ${printable(error.text)}`);
+      out(`${error.status === 403 ? 'denied' : 'unavailable'} ${printable(error.text)}`);
     }
     return 0;
   },
