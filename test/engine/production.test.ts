@@ -200,8 +200,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
   });
 
   test('a broken file of the proxy ends with the previous proxy and file on its fixed port', async () => {
-    // Without strict mode, the script waits for a crashing container until the timeout.
-    const rollout = `${edited('s/listen 80/nonsense/', 'proxy.conf')}; PORTOLAN_TIMEOUT=30 ${script} rollout ~/copy/compose.yaml proxy`;
+    const rollout = `${edited('s/listen 80/nonsense/', 'proxy.conf')}; ${script} rollout ~/copy/compose.yaml proxy`;
     await expect(type(rollout)).rejects.toThrow(/unknown directive "nonsense"[^]*keeps its previous containers/);
     await deployment.portolan(deployment.hosts[0], 'viewer', 'wait', 'shop-proxy');
     expect(await deployment.hosts[1].sh('curl -sSf --noproxy "*" http://10.0.0.11:8080/')).toContain('shop-web 1.29');

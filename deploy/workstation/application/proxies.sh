@@ -4,17 +4,14 @@
 
 # The networks of the current service, and the agent's image on its host.
 networks='' agent_image=''
-# Each line has the name, the project and the service of a proxy on these networks. It is "none" if there is none.
+# Each line has the name and the project of a proxy on these networks. It is "none" if there is none.
 proxies=''
 # Each line has the host, the agent's image, the name and the project of a proxy that has not reloaded.
 outdated_proxies=''
-# The project's services that are restarted if they cannot reload, or "*" for the proxies of all projects.
-restartable=''
-# Each line has the host, the name of a proxy and the service about which the script has warned.
-unrestarted_proxies=''
 
-step_set_networks() { agent_image=$1 networks=${*:2} restartable='*'; }
-step_limit_restarts() { restartable=$*; }
+step_set_networks() { agent_image=$1 networks=${*:2}; }
+# A server of version 0.10.0 plans this step for --no-strict.
+step_limit_restarts() { :; }
 
 # The name of an image does not show what it runs, so this lists the processes. Usage: is_proxy CONTAINER
 is_proxy() {
@@ -27,7 +24,7 @@ find_proxies() {
   containers=$(on "$host" ps "${filters[@]}" \
     --format '{{.Names}} {{.Label "com.docker.compose.project"}} {{.Label "com.docker.compose.service"}}') || return
   while read -r name owner role; do
-    if [ -n "$name" ] && [ "$owner $role" != "$project $service" ] && is_proxy "$name"; then echo "$name $owner $role"; fi
+    if [ -n "$name" ] && [ "$owner $role" != "$project $service" ] && is_proxy "$name"; then echo "$name $owner"; fi
   done <<<"$containers"
 }
 
@@ -37,31 +34,24 @@ reload_proxy() {
     sh -c "$(cat "$repository/deploy/remote/reload-proxy.sh")" 2>&1
 }
 
-# Usage: restart_proxy CONTAINER PROJECT SERVICE
 restart_proxy() {
-  if [[ $restartable == '*' || ($2 == "$project" && " $restartable " == *" $3 "*) ]]; then
-    say "$host: restarting $1, because it has no master process that could reload"
-    on "$host" restart "$1" >/dev/null
-  else
-    unrestarted_proxies+="$host $1 $service"$'\n'
-    say "Warning: $1 on $host has no master process, so it cannot reload. If it calls $service, run this after the $command:"
-    echo "  docker -H ssh://$host restart $1" >&2
-  fi
+  say "$host: restarting $1, because it has no master process that could reload"
+  on "$host" restart "$1" >/dev/null
 }
 
 # A failure does not stop the deployment, because the configuration may name a service that a later step starts.
 step_reload_proxies() {
-  local name owner role status
+  local name owner status
   [ -n "$networks" ] || return 0
   [ -n "$proxies" ] || proxies=$(find_proxies) || return
   [ -n "$proxies" ] || proxies=none
   [ "$proxies" != none ] || return 0
-  while read -r name owner role; do
-    [[ $outdated_proxies != *"$host $agent_image $name "* && $unrestarted_proxies != *"$host $name $service"$'\n'* ]] || continue
+  while read -r name owner; do
+    [[ $outdated_proxies != *"$host $agent_image $name "* ]] || continue
     say "$host: reloading $name to update its addresses, in case it calls $service"
     status=0
     reload_proxy "$host" "$agent_image" "$name" </dev/null >/dev/null || status=$?
-    if [ "$status" = 3 ] && restart_proxy "$name" "$owner" "$role" </dev/null; then status=0; fi
+    if [ "$status" = 3 ] && restart_proxy "$name" </dev/null; then status=0; fi
     [ "$status" = 0 ] || outdated_proxies+="$host $agent_image $name $owner"$'\n'
   done <<<"$proxies"
 }

@@ -14,7 +14,7 @@ export const projectOptions = options({
 
 export const planOptions = options({
   '--no-strict':
-    'Let each host pull or build its own images, and only warn about a failed pull and about what is probably wrong.',
+    'Only warn about what is probably wrong.',
   '--pull=always|missing|never': 'When to pull images. "always" also updates the images of services that store data.',
   '--build': 'Also rebuild the images of services that store data, and images with an earlier tag.',
   '--no-build': 'Build no image.',
@@ -30,7 +30,7 @@ export const taskVolumesOption = options({
 });
 
 const volumesOption = options({
-  '--confirm-volumes=SERVICE': 'Let a service get another host or volume, even without its data.',
+  '--confirm-volumes=SERVICE': 'Let a service lose access to its data, or share it with a second server.',
 });
 
 export const rolloutOptions = {
@@ -41,7 +41,7 @@ export const rolloutOptions = {
     '--dry-run': 'Pull and build the images, print the plan, and change no container.',
     '--force-recreate': 'Also replace the containers that have not changed.',
     '--strict':
-      'Give each service one image, and also stop for a failed pull and for what is probably wrong. This is the default.',
+      'Stop for what is probably wrong. This is the default.',
   }),
 };
 

@@ -1,4 +1,4 @@
-/** Decides whether a finding stops a deployment or only warns. This is the only file that reads `--strict`. */
+/** Decides whether a finding stops a deployment or only warns. This is the only file that depends on strict mode. */
 import type { Situation } from '../input/situation.ts';
 
 /**
@@ -10,20 +10,10 @@ import type { Situation } from '../input/situation.ts';
  */
 export type Certainty = 'declared' | 'derivation' | 'guess' | 'hint';
 
-/** Without `--strict`, `rollout` refuses only what could lose data. */
-export function isError(situation: Situation, certainty: Certainty): boolean {
+/** With `--no-strict`, a guess only warns, and so does each finding of a `rollout`. The protection of data does not depend on it. */
+export function isError({ request, project }: Situation, certainty: Certainty): boolean {
   if (certainty === 'hint') return false;
-  if (situation.request.isStrict) return true;
-  if (situation.request.service !== undefined) return false;
-  return certainty === 'declared' || (certainty === 'derivation' && takesPrecautions(situation));
+  if (request.isStrict) return true;
+  if (request.service !== undefined) return false;
+  return certainty === 'declared' || (certainty === 'derivation' && project.block !== undefined);
 }
-
-/** Whether the user has opted into the precautions of the kind `derivation`. */
-export const takesPrecautions = ({ request, project }: Situation): boolean =>
-  request.isStrict || project.block !== undefined;
-
-/** Whether all hosts get one image for a reference, a failed pull is an error, and a store keeps its image. */
-export const choosesImagesOnce = ({ request }: Situation): boolean => request.isStrict;
-
-/** Whether `order: stop-first` and the `retries` of a healthcheck count, although they can cost time or fail a release. */
-export const followsStatedLimits = ({ request }: Situation): boolean => request.isStrict;

@@ -52,8 +52,8 @@ export interface Image {
   readonly tags: readonly string[];
   readonly taggedMs: number;
   readonly isFromRegistry: boolean;
-  /** It is set if Compose has built it on its host. The classic builder does not record the project. */
-  readonly localBuild: { readonly project: string | undefined } | undefined;
+  /** Whether Compose has built it on its host. */
+  readonly isLocalBuild: boolean;
 }
 
 /** The keys are references or IDs. */
@@ -102,6 +102,6 @@ function imageOf([id, config, platform = '', created, layers, tags, digests, met
     taggedMs,
     isFromRegistry,
     // `docker load` keeps the label of a build on another machine, but records no time for the tag.
-    localBuild: isBuild && !isFromRegistry && taggedMs > 0 ? { project } : undefined,
+    isLocalBuild: isBuild && !isFromRegistry && taggedMs > 0,
   };
 }

@@ -89,8 +89,6 @@ export type Step =
   | readonly ['on_return', 'await_previous', host: string, condition: Condition, ...containers: Names]
   /** Names the networks on which `reload_proxies` looks for nginx and HAProxy. A return to the old containers also reloads them. */
   | readonly ['set_networks', agentImage: string, ...networks: Names]
-  /** Only these services of the project are restarted if they are proxies that cannot reload. */
-  | readonly ['limit_restarts', ...services: Names]
   | readonly ['reload_proxies']
   | readonly ['remove_networks', host: string]
   /** Warns of the ports on which a service listens although other hosts cannot reach them. */

@@ -4,11 +4,11 @@ import { namesOf, trialsOf } from '../decisions/actions/leftovers.ts';
 import type { Layout } from '../decisions/layout.ts';
 import type { ServiceOnHost } from '../decisions/placement/service-on-host.ts';
 import { portOriginAt } from '../decisions/ports/port-labels.ts';
+import { agentImageOf } from '../input/hosts.ts';
 import type { Step } from '../script/step.ts';
 import { portChecks, replacementProbes } from './connections.ts';
 import { convergenceSteps, recoverySteps } from './convergence.ts';
 import { stopHookSteps } from './hooks.ts';
-import { proxySettings } from './proxies.ts';
 import { awaitStep, drainSteps, healthAfterReturn, reloadSteps } from './replacement.ts';
 
 export function actionSteps(layout: Layout, action: Action): readonly Step[] {
@@ -17,7 +17,7 @@ export function actionSteps(layout: Layout, action: Action): readonly Step[] {
   const { host, service } = action.serviceOnHost;
   const start: Step[] = [['begin', host.name, service.project, service.name, describeAction(action)]];
   if (steps.some(([kind]) => kind === 'reload_proxies'))
-    start.push(...proxySettings(layout.situation, action.serviceOnHost));
+    start.push(['set_networks', agentImageOf(host), ...service.networks.map(({ name }) => name)]);
   if (service.block !== undefined && steps.some(([kind]) => kind === 'up'))
     start.push(['set_port_origin', portOriginAt(action.serviceOnHost)]);
   return [...start, ...steps];

@@ -70,7 +70,7 @@ function commandOf(subject: Subject, file: string): string {
   }[subject];
 }
 
-/** Each import has its own ID, and a strict deployment would copy one of them to the other hosts. */
+/** Each import has its own ID, and a deployment would copy one of them to the other hosts. */
 async function distributeImage(image: string): Promise<void> {
   const archive = join(cluster.createDirectory('images'), 'image.tar');
   await importApp(plainHost, image);

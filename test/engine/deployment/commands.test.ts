@@ -75,7 +75,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
   test("a deployed worker's crash loop is a problem, its stop a warning, and its removal nothing", async () => {
     const command = ['sh', '-c', 'until [ -e /tmp/fail ]; do sleep 1; done; exit 3'];
     const worker = { 'x-hosts': client, image: 'acme/app', restart: 'always', command };
-    await run(`deploy ${cluster.write({ name: 'loop', services: { worker } })}`);
+    await run(`deploy --pull=never ${cluster.write({ name: 'loop', services: { worker } })}`);
     const untilFound = (expected: string) =>
       pollCommand(`the findings "${expected}"`, async () => {
         const { findings } = JSON.parse(await run('cli doctor -cluster -format=json 2>/dev/null || true'));
@@ -97,22 +97,24 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       sed -i "s|$config|config.json|; s|acme/app|acme/timeless|" manifest.json
       tar -c . | docker load`);
     const services = { web: { ...checked, 'x-hosts': server, image: 'acme/timeless' } };
-    expect(await run(`deploy ${cluster.write({ name: 'timeless', services })}`)).toContain(
+    expect(await run(`deploy --pull=never ${cluster.write({ name: 'timeless', services })}`)).toContain(
       'The deployment is complete',
     );
   });
 
-  test('a guessed call that fails is a warning, and --strict refuses it until the services run', async () => {
+  test('a guessed call that fails is refused until the services run, and is a warning with --no-strict', async () => {
     const services = {
       app: { 'x-hosts': server, image: 'acme/app' },
       worker: { ...checked, 'x-hosts': client, environment: { STATE_URL: 'sqlite:////app/state.db' } },
     };
     const file = cluster.write({ name: 'guess', services });
-    await expect(run(`deploy --strict --pull=never ${file}`)).rejects.toThrow(
+    await expect(run(`deploy --pull=never ${file}`)).rejects.toThrow(
       /app has no cluster port[^]*no container was changed/,
     );
-    expect(await run(`deploy ${file}`)).toMatch(/Warning: worker .* cannot reach app[^]*The deployment is complete/);
-    expect(await run(`deploy --strict --pull=never ${file}`)).toMatch(
+    expect(await run(`deploy --no-strict --pull=never ${file}`)).toMatch(
+      /Warning: worker .* cannot reach app[^]*The deployment is complete/,
+    );
+    expect(await run(`deploy --pull=never ${file}`)).toMatch(
       /Warning: worker .* cannot reach app[^]*Everything is up to date/,
     );
   });
@@ -124,15 +126,15 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         name: 'lost',
         services: { web: { ...web, ...settings }, db: { ...checked, 'x-hosts': client } },
       });
-    await run(`deploy --strict --pull=never ${fileWith({ dns: '172.17.0.1' })}`);
+    await run(`deploy --pull=never ${fileWith({ dns: '172.17.0.1' })}`);
     const before = await cluster.containersOf('lost');
-    await expect(run(`deploy ${fileWith({})}`, 'PORTOLAN_TIMEOUT=30')).rejects.toThrow(
+    await expect(run(`deploy --no-strict --pull=never ${fileWith({})}`, 'PORTOLAN_TIMEOUT=30')).rejects.toThrow(
       /That worked before this deployment[^]*keeps its previous containers/,
     );
     expect(await cluster.containersOf('lost')).toEqual(before);
   });
 
-  test('a network that clears the mark is a warning, and an error for a dependency or with --strict', async () => {
+  test('a network that clears the mark is an error, and with --no-strict only for a dependency', async () => {
     const db = { 'x-hosts': client, image: 'acme/app', expose: [4000] };
     // Nothing listens on the worker's port.
     const worker = { image: 'acme/app', command: 'sleep 1d' };
@@ -142,14 +144,14 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
         'x-portolan': { hosts: server },
         services: { db, worker: { ...worker, ...settings } },
       });
-    expect((await run(`deploy --strict --pull=never ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
+    expect((await run(`deploy --pull=never ${fileWith({})}`)).match(/.*private.*/g)).toEqual([
       `==> ${server}: private calls reach ${client}`,
     ]);
 
     // This rule blocks only the host's own programs.
     const egress = `OUTPUT -p tcp -d ${client} --syn --dport 56000:60999 -j REJECT`;
     await cluster.hosts[0].sh(`iptables -I ${egress}`);
-    const output = await run(`deploy --strict --pull=never ${fileWith({})}`).catch(String);
+    const output = await run(`deploy --pull=never ${fileWith({})}`).catch(String);
     await cluster.hosts[0].sh(`iptables -D ${egress}`);
     expect(output).toMatch(/private calls reach[^]*Everything is up to date/);
 
@@ -159,9 +161,9 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       await cluster.hosts[1].sh('nft delete table ip scrub');
     });
     const finding = `${server} cannot connect to the private ports of ${client}`;
-    expect(await run(`deploy ${fileWith({})}`)).toContain(`Warning: ${finding}`);
-    await expect(run(`deploy --strict --pull=never ${fileWith({})}`)).rejects.toThrow(finding);
-    await expect(run(`deploy ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
+    expect(await run(`deploy --no-strict --pull=never ${fileWith({})}`)).toContain(`Warning: ${finding}`);
+    await expect(run(`deploy --pull=never ${fileWith({})}`)).rejects.toThrow(finding);
+    await expect(run(`deploy --no-strict --pull=never ${fileWith({ depends_on: ['db'] })}`)).rejects.toThrow(finding);
   });
 
   test('a service on macvlan resolves outside names, and calls other hosts with the advised line', async () => {
@@ -173,7 +175,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
       const hub = { image: 'acme/app', networks: { default: options, lan: {} }, ...settings };
       const services = { hub, db: { 'x-hosts': client, image: 'acme/app' } };
       return run(
-        `deploy ${cluster.write({ name: 'smart', 'x-portolan': { hosts: server }, services, networks: { lan: { external: true } } })}`,
+        `deploy --no-strict --pull=never ${cluster.write({ name: 'smart', 'x-portolan': { hosts: server }, services, networks: { lan: { external: true } } })}`,
       );
     };
     expect(await deploy({})).toContain('default: { gw_priority: 1 }');
@@ -192,7 +194,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     const key = `it's a #key with a name ${'that is long '.repeat(6)}enough to be folded`;
     const project = { name: 'daily', 'x-portolan': { hosts: server }, services, secrets: { key: { file: key } } };
     const file = cluster.write(project, { [key]: 'secret ' });
-    await run(`deploy --strict ${file}`);
+    await run(`deploy ${file}`);
     await run(
       `exec -f ${file} db sh -c 'cat >rows' </bin/true; cmp /bin/true <(${release.directory}/deploy/cluster.sh exec -p daily db cat rows)`,
     );
@@ -234,9 +236,7 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     const deploy = (ofWeb: object, ofProxy: object): Promise<string> => {
       const web = { image: 'acme/app', hostname: 'backend', 'x-hosts': client, labels: ofWeb };
       const services = { web, proxy: { ...proxy, labels: ofProxy } };
-      return run(
-        `deploy --strict --pull=never ${cluster.write({ name: 'routed', 'x-portolan': { hosts: server }, services })}`,
-      );
+      return run(`deploy --pull=never ${cluster.write({ name: 'routed', 'x-portolan': { hosts: server }, services })}`);
     };
     const refusal = await deploy(labels, {}).catch(String);
     expect(refusal).toContain('no container was changed');

@@ -1,4 +1,4 @@
-// Applies one seeded series of changes to a single host with `docker compose up` and to two hosts with `deploy --strict`.
+// Applies one seeded series of changes to a single host with `docker compose up` and to two hosts with `deploy`.
 // After each, it compares the code and the settings that run, the data, the hooks, and which services have restarted.
 // The seed chooses the order, the hosts and some of the changed services. plain-side.ts has the permitted differences.
 import { afterAll, beforeAll, describe, onTestFinished, test } from 'vitest';

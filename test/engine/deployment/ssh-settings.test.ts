@@ -93,9 +93,9 @@ describe.skipIf(skipReason !== undefined)('with fish as the login shell', { time
       depends_on: ['db'],
     };
     const project = { name, 'x-portolan': { hosts: client }, services: { web, db: { ...common, 'x-hosts': server } } };
-    await run(`deploy --strict ${cluster.write(project, { text: 'first' })}`);
+    await run(`deploy ${cluster.write(project, { text: 'first' })}`);
     const file = cluster.write(project, { text });
-    const output = await run(`deploy --strict ${file}`);
+    const output = await run(`deploy ${file}`);
     expect(output).toMatch(/replace without downtime[^]*web connects to db:8000[^]*The deployment is complete/);
     expect(output).not.toMatch(/Warning|mux_client/);
     expect(await run(`logs -p ${name} web`)).toBe(`${client} web-2  | ${text}`);

@@ -2,8 +2,11 @@ import { expect, test } from 'vitest';
 import { runFunctions } from './script-functions.ts';
 
 test.each([
-  ['exec -it -e A=b --user=me -p shop db psql -h x --file=a', 'db psql -h x --file=a|-e A=b --user me|-p shop||'],
-  ['exec db -- sh -- x', 'db sh -- x||||'],
+  [
+    'exec -it -e A=b --user=me -p shop db psql -h x --file=a',
+    'db psql -h x --file=a|-e A=b --user me|-p shop|-strict|',
+  ],
+  ['exec db -- sh -- x', 'db sh -- x|||-strict|'],
   ['run --rm --strict --pull never web', 'web|||-pull=never -strict|'],
   ['logs web -f --file a.yaml -n 5 db', 'web db|-n 5|-f a.yaml||1'],
   ['logs -fn1', '|-n 1|||1'],

@@ -81,8 +81,8 @@ test.each<[object, string]>([
 });
 
 describe('a replacement in place', () => {
-  test('fails early with --strict', () => {
-    expect(release(withVolume('other'), {}, { strict: true }).steps[0]).toBe('fail_early 8');
+  test('fails early', () => {
+    expect(release(withVolume('other')).allSteps).toContain('fail_early 8');
   });
 
   test('can be forced for a container that has been renamed', () => {

@@ -32,6 +32,7 @@ describe('the first round', () => {
       'inspect_path - 1 /home/me/shop/data/x',
       'inspect_path - 2 /home/me/shop/data/y',
       ...['a', 'b', 'c'].map((host) => `list_data ${host} portolan ${names}`),
+      'find_images a initial portolan app:2',
       'complete_round - survey',
     ]);
   });
@@ -47,20 +48,20 @@ describe('the first round', () => {
   };
 
   test('measures a newly mounted volume on each host that has it', () => {
-    expect(firstRound(volumes)).toEqual(['measure_volumes a', 'measure_volumes b', 'complete_round - survey']);
-  });
-
-  test('is skipped if no decision depends on it', () => {
-    expect(firstRound({ ...volumes, running: { a: [db] } })).toEqual([
-      'try_pull a app:2 db',
-      'inspect_images a app:2',
-      'dry_run a db',
-      'list_services a',
+    expect(firstRound(volumes)).toEqual([
+      'measure_volumes a',
+      'measure_volumes b',
+      'find_images a initial portolan app:2',
+      'complete_round - survey',
     ]);
   });
 
+  test('does not measure a volume that the service already has', () => {
+    expect(firstRound({ ...volumes, running: { a: [db] } }).join()).not.toContain('measure_volumes');
+  });
+
   test.each<[object, object]>([
-    [{}, { isStrict: true }],
+    [{}, {}],
     [{}, { pull: 'missing' }],
     [{}, { builds: false }],
     [{ pull_policy: 'missing' }, {}],

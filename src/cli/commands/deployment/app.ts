@@ -51,7 +51,14 @@ export const app: readonly Command[] = [
       "Removes an application's containers, networks and copied files, and keeps its volumes.",
       withoutFile,
     ],
-    flags: { ...common, ...unlistedOption, ...options({ '--dry-run': 'Print the plan, and remove nothing.' }) },
+    flags: {
+      ...common,
+      ...unlistedOption,
+      ...options({
+        '--confirm-volumes=SERVICE': 'Remove a store although its data is in an anonymous volume.',
+        '--dry-run': 'Print the plan, and remove nothing.',
+      }),
+    },
   }),
   scriptCommand({
     name: 'app config',

@@ -34,7 +34,7 @@ export const deploymentPlan = command({
     'confirm-volumes': {
       kind: 'list',
       value: 'NAME',
-      help: 'Allow this service to get other volumes. Can be repeated.',
+      help: 'Let this service lose access to its data, or share it with a second server. Can be repeated.',
     },
     'force-recreate': { kind: 'bool', help: 'Replace containers that have not changed.' },
     strict: { kind: 'bool', help: 'Refuse what is only probably wrong, instead of warning.' },

@@ -1,11 +1,11 @@
 /** Chooses the image of each reference, and the hosts that pull or build it. */
 import type { Host } from '../../input/hosts.ts';
 import { isImageId } from '../../input/images.ts';
+import type { Project } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { Placement } from '../placement/placement.ts';
 import type { ServiceOnHost } from '../placement/service-on-host.ts';
-import { choosesImagesOnce } from '../severity.ts';
-import { keepsItsImage } from '../stores/recognition.ts';
+import { keepsItsImage, storeEvidenceOf, withInitialImage } from '../stores/recognition.ts';
 import { type Acquisition, acquisitionOf, type Holding, presentImageOf } from './policy.ts';
 import { type Source, sourcesOf } from './sources.ts';
 
@@ -50,6 +50,9 @@ export function choicesOf(situation: Situation, placements: readonly Placement[]
   });
 }
 
+const isStore = (project: Project, serviceOnHost: ServiceOnHost): boolean =>
+  storeEvidenceOf(project, withInitialImage(serviceOnHost)) !== undefined;
+
 /**
  * The user has not asked for another image, so only the replicas of a service must agree, and the services of one build. A
  * store keeps what its host has. The services that share its image get that now, or the next deployment would replace them.
@@ -63,7 +66,7 @@ function independentPartsOf(
   const hasOwnImage = (serviceOnHost: ServiceOnHost): boolean =>
     serviceOnHost.containers.length > 0 &&
     serviceOnHost.host.initialImages.has(service.image) &&
-    keepsItsImage(project, serviceOnHost);
+    isStore(project, serviceOnHost);
   const hosts = source.hosts.filter(
     (host) => !onHosts.some((serviceOnHost) => serviceOnHost.host === host && hasOwnImage(serviceOnHost)),
   );
@@ -88,8 +91,15 @@ function keepingStoresOf(situation: Situation, { service, onHosts }: Source): re
   const { build, pull_policy: policy } = service.definition;
   const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
   const isFixed = service.image.includes('@') || isImageId(service.image);
-  if (!choosesImagesOnce(situation) || policy !== undefined || isRequested || isFixed) return [];
-  return onHosts.filter((serviceOnHost) => keepsItsImage(project, serviceOnHost));
+  if (policy !== undefined || isRequested || isFixed) return [];
+  // If the hosts run their own builds, a common one would restart a store although its source has not changed.
+  const running = onHosts.flatMap(({ host, containers }) =>
+    containers.flatMap(({ image, imageId }) =>
+      image === service.image ? (host.initialImages.get(imageId)?.content ?? []) : [],
+    ),
+  );
+  const hasSeparateBuilds = build !== undefined && new Set(running).size > 1;
+  return onHosts.filter((each) => keepsItsImage(project, each) || (hasSeparateBuilds && isStore(project, each)));
 }
 
 function keptImagesOf({ service }: Source, stores: readonly ServiceOnHost[]): readonly KeptImage[] {

@@ -3,22 +3,17 @@ import type { Choice } from '../../decisions/images/choice.ts';
 import { isBuiltWithTag } from '../../decisions/images/policy.ts';
 import { sourcesOf } from '../../decisions/images/sources.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
-import { choosesImagesOnce } from '../../decisions/severity.ts';
 import { agentImageOf, type Host } from '../../input/hosts.ts';
-import { isImageId, repositoryOf } from '../../input/images.ts';
+import { repositoryOf } from '../../input/images.ts';
 import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { ImageStepKind, PreparationStep } from '../../script/step.ts';
 
-/** Asks the hosts which images they have, if a decision depends on that. */
+/** Asks the hosts which images they have. */
 export function imageSurveySteps(situation: Situation, placements: readonly Placement[]): readonly PreparationStep[] {
-  const { request } = situation;
-  const concernsAll = choosesImagesOnce(situation) || request.pull !== undefined || request.builds !== undefined;
-  const matters = (service: Service): boolean =>
-    concernsAll || service.definition.pull_policy !== undefined || isBuiltWithTag(service) || isImageId(service.image);
-  const onHosts = sourcesOf(situation, placements)
-    .filter(({ service }) => matters(service))
-    .flatMap(({ service, onHosts: all }) => all.map((serviceOnHost) => ({ ...serviceOnHost, service })));
+  const onHosts = sourcesOf(situation, placements).flatMap(({ service, onHosts: all }) =>
+    all.map((serviceOnHost) => ({ ...serviceOnHost, service })),
+  );
   return [...Map.groupBy(onHosts, ({ host }) => host.name)].flatMap(([host, own]): PreparationStep[] => {
     const references = own.flatMap(({ service, containers }) => [
       service.image,
@@ -40,7 +35,7 @@ export const needsSecondRound = ({ acquisition, hosts, acquirers, kept }: Choice
 export function acquisitionSteps(situation: Situation, choices: readonly Choice[]): readonly PreparationStep[] {
   const built = choices.filter(({ acquisition }) => acquisition.endsWith('build')).map(({ service }) => service);
   return [
-    ...(choosesImagesOnce(situation) ? [...new Set(built)].flatMap(contextSteps) : []),
+    ...[...new Set(built)].flatMap(contextSteps),
     ...situation.hosts.flatMap((host) => acquisitionStepsOf(host, choices)),
   ];
 }
@@ -102,9 +97,7 @@ export function auxiliaryImageSteps(
       ...(definition.pre_start ?? []).flatMap(({ image }) => image ?? []),
       ...mounts.flatMap(({ type, source }) => (type === 'image' ? source : [])),
     ].filter((image) => !placements.some(({ service }) => service.name === image));
-    // A policy beside `build` is usually meant for the built image.
-    const stated = definition.build === undefined || choosesImagesOnce(situation) ? definition.pull_policy : undefined;
-    const ifMissing = (situation.request.pull ?? stated) === 'never' ? 'never' : 'pull';
+    const ifMissing = (situation.request.pull ?? definition.pull_policy) === 'never' ? 'never' : 'pull';
     return targets.flatMap(({ host }) =>
       images.map((image) => ['provide_image', host.name, image, ifMissing] as const),
     );

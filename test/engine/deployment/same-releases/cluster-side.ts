@@ -28,13 +28,12 @@ export class ClusterSide {
       git -c user.name=Test -c user.email=test@example.org commit -q --allow-empty -m Change`);
     const clone = ['umask 077', `other=$(mktemp -d ${directory}-XXXXXX)`, 'git clone -q . "$other"', 'cd "$other"'];
     const variables = `${isLoggedOut ? '' : login} COMPOSE_PROGRESS=quiet PORTOLAN_DRAIN_WAIT=0 PORTOLAN_IMAGE=${release.image}`;
-    const flags = ['--strict', ...options];
     const result = await resultOf(
       (script) => workstation.type(script),
       [
         `cd ${directory}`,
         ...(usesOtherCheckout ? clone : []),
-        `${variables} ${release.directory}/deploy/cluster.sh deploy compose.yaml ${flags.join(' ')}`,
+        `${variables} ${release.directory}/deploy/cluster.sh deploy compose.yaml ${options.join(' ')}`,
       ],
     );
     this.#lastOutput = result.output;

@@ -4,21 +4,13 @@ import { callsWith, expectExit, protectedSteps, type Responses, useFakeHost } fr
 
 const run = useFakeHost();
 
-const reload = (containers: readonly string[], responses: Responses, restartable = 'edge') =>
-  run(
-    protectedSteps(
-      'begin a shop web replacing',
-      'set_networks image front',
-      `limit_restarts ${restartable}`,
-      'reload_proxies',
-    ),
-    {
-      'a ps --filter=network=front *': `echo '${containers.join('\n')}'`,
-      // Each container is named after its program.
-      'a top *': 'echo "1 $3"',
-      ...responses,
-    },
-  );
+const reload = (containers: readonly string[], responses: Responses) =>
+  run(protectedSteps('begin a shop web replacing', 'set_networks image front', 'reload_proxies'), {
+    'a ps --filter=network=front *': `echo '${containers.join('\n')}'`,
+    // Each container is named after its program.
+    'a top *': 'echo "1 $3"',
+    ...responses,
+  });
 
 test('the proxies on the network are reloaded, except for the changed service', async () => {
   const containers = ['nginx shop web', 'haproxy shop edge', 'openresty wiki web', 'nginx-exporter shop metrics'];
@@ -35,11 +27,11 @@ test.each([
   expectExit(await reload([`nginx ${project} edge`], { 'a run *': response }), status, text);
 });
 
-test('a proxy that cannot reload is restarted only if the plan permits it', async () => {
+test('a proxy that cannot reload is restarted', async () => {
   const containers = ['nginx shop edge', 'haproxy shop db', 'openresty wiki edge'];
-  const result = await reload(containers, { 'a run *': 'return 3', 'a restart *': 'true' }, 'edge db-proxy');
-  expectExit(result, 0, 'Warning: haproxy on a has no master process');
-  expect(callsWith(result, 'a restart ')).toEqual(['a restart nginx']);
+  const result = await reload(containers, { 'a run *': 'return 3', 'a restart *': 'true' });
+  expectExit(result, 0, 'restarting haproxy, because it has no master process');
+  expect(callsWith(result, 'a restart ')).toEqual(['a restart nginx', 'a restart haproxy', 'a restart openresty']);
 });
 
 test('a failed restart fails the deployment', async () => {
