@@ -13,8 +13,7 @@ export const projectOptions = options({
 });
 
 export const planOptions = options({
-  '--no-strict':
-    'Only warn about what is probably wrong.',
+  '--no-strict': 'Only warn about what is probably wrong.',
   '--pull=always|missing|never': 'When to pull images. "always" also updates the images of services that store data.',
   '--build': 'Also rebuild the images of services that store data, and images with an earlier tag.',
   '--no-build': 'Build no image.',
@@ -40,8 +39,7 @@ export const rolloutOptions = {
   ...options({
     '--dry-run': 'Pull and build the images, print the plan, and change no container.',
     '--force-recreate': 'Also replace the containers that have not changed.',
-    '--strict':
-      'Stop for what is probably wrong. This is the default.',
+    '--strict': 'Stop for what is probably wrong. This is the default.',
   }),
 };
 

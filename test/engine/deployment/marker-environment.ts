@@ -50,6 +50,9 @@ export async function prepareHost(host: Machine): Promise<void> {
   }
 }
 
+const confirmationsOf = (services: readonly string[]): string =>
+  services.map((name) => `--confirm-volumes=${name}`).join(' ');
+
 export class RealEnvironment implements Environment {
   readonly #cluster: TwoHosts;
   readonly #project: string;
@@ -97,11 +100,11 @@ export class RealEnvironment implements Environment {
   }
 
   deploy(confirmed: readonly string[]): Promise<Result> {
-    return this.#run(`deploy --remove-orphans ${confirmed.map((name) => `--confirm-volumes=${name}`).join(' ')}`);
+    return this.#run(`deploy --remove-orphans ${confirmationsOf(confirmed)}`);
   }
 
-  remove(): Promise<Result> {
-    return this.#run('app remove');
+  remove(confirmed: readonly string[]): Promise<Result> {
+    return this.#run(`app remove ${confirmationsOf(confirmed)}`);
   }
 
   async moveDockerDirectory(name: string, remainder: Remainder): Promise<void> {

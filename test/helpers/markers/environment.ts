@@ -53,7 +53,7 @@ export interface Environment {
   deploy(confirmed: readonly string[]): Awaitable<Result>;
   /** Runs that command with `--dry-run`, and confirms nothing. */
   preview(): Awaitable<Result>;
-  remove(): Awaitable<Result>;
+  remove(confirmedVolumes: readonly string[]): Awaitable<Result>;
   moveDockerDirectory(host: string, remainder: Remainder): Awaitable<void>;
   runningContainers(project: string): Awaitable<readonly RunningContainer[]>;
   appendLine(host: string, path: string, line: string): Awaitable<void>;

@@ -5,7 +5,6 @@ import {
   isPath,
   lentTarget,
   mountedSourcesOf,
-  type Source,
   unmountedVolumesOf,
   withImplicitMounts,
 } from './application.ts';
@@ -90,11 +89,6 @@ export const excuses: readonly Excuse[] = [
     applies: (loss) => hasChanged(loss, 'name') && hasChanged(loss, 'host'),
   },
   {
-    name: 'one change renames a service, moves it and drops the mount, so no row of the plan has it',
-    faults: ['A marker was hidden silently'],
-    applies: (loss) => hasChanged(loss, 'name') && hasChanged(loss, 'host') && loss.next === undefined,
-  },
-  {
     name: "a renamed service is new to the plan, so only a row says that the path of its image's VOLUME starts empty",
     faults: ['A confirmation has hidden a marker that the refusal did not name'],
     applies: (loss) =>
@@ -138,30 +132,9 @@ export const excuses: readonly Excuse[] = [
       !wasVisible && removal === '' && commands.some((each) => each.startsWith('mv /disk')),
   },
   {
-    name: 'after a removal, a rename or a move with a new path, the user has chosen the role copy, and the plan names the files that the host has',
-    faults: ['A remedy has hidden a marker'],
-    applies: (loss) => {
-      const { removal, next, after } = loss;
-      const isCopy = ({ name, role }: Source): boolean =>
-        role === 'copy' && next !== undefined && isWithin(name, next.sourcePath);
-      const movesWithNewPath = hasChanged(loss, 'host') && next?.sourcePath !== loss.marker.location.sourcePath;
-      return (
-        (removal !== '' || hasChanged(loss, 'name') || movesWithNewPath) && Object.values(after.sources).some(isCopy)
-      );
-    },
-  },
-  {
     name: 'a move ends a read-only mount that only the container recorded, and a row says that its path starts empty',
     faults: ['A remedy has hidden a marker', 'A confirmation has hidden a marker that the refusal did not name'],
     applies: (loss) => hasChanged(loss, 'host') && isImplicit(loss) && !loss.marker.seenIn.isWritable,
-  },
-  {
-    name: 'a copy has become data that starts empty, and the service does not mount the adopted path within it',
-    faults: ['A remedy has hidden a marker'],
-    applies: ({ marker: { seenIn, location }, after }) =>
-      seenIn.hostPath.startsWith('/srv/') &&
-      seenIn.target !== location.mount.target &&
-      after.sources[location.mount.source]?.role === 'data',
   },
   {
     name: "the lender's mount has a new path, but Compose passes the former one on, so the borrower keeps its files there",

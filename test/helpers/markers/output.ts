@@ -19,10 +19,13 @@ export function mentions(text: string, names: readonly string[]): boolean {
 export function unannouncedWarningsOf(output: string, refusal: string): readonly string[] {
   return warningsOf(output).filter((warning) => {
     if (!warning.startsWith('Warning: Allowed by --confirm-volumes')) return false;
-    const [, path, place] = / keeps \S+ (?:\((\S+)\) )?in (?:the anonymous volume )?(\S+), /.exec(warning)!;
+    const [, path, place] =
+      /^[^\n]*? keeps \S+ (?:\((\S+)\) )?in (?:the anonymous volume )?(\S+), /.exec(warning) ?? [];
+    // Any other confirmed effect must have been in the refusal with the same first sentence.
+    if (place === undefined) return !refusal.includes(/: Allowed by [^:]+: (.*?)(?:\. |$)/m.exec(warning)![1]!);
     // The data of a relative path is in a directory whose path ends with that one.
     const paths = refusal.match(/(?<= \.)\/[^\s:,]*[^\s:,.]/g) ?? [];
-    return !mentions(refusal, [place!, path ?? place!]) && !paths.some((each) => place!.endsWith(each));
+    return !mentions(refusal, [place, path ?? place]) && !paths.some((each) => place.endsWith(each));
   });
 }
 

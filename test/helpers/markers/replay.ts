@@ -281,7 +281,13 @@ export class Replay {
 
   async #remove(): Promise<void> {
     await this.#writeProject();
-    const { status, output } = await this.#environment.remove();
+    const first = await this.#environment.remove([]);
+    // Only the anonymous volume of a store needs a confirmation.
+    const names = Object.values(this.#project.application.services).map(({ name }) => name);
+    const isGuarded = first.status === 'refused' && first.output.includes(' in the anonymous volume ');
+    const { status, output } = isGuarded
+      ? await this.#environment.remove(refusedServicesOf(first.output, names))
+      : first;
     this.#log.push(output);
     if (status !== 'succeeded') this.violations.push('The application could not be removed.');
     this.oracle.recordRemoval(output, this.#hasUnrecordedPaths);

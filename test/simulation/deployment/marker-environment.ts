@@ -66,8 +66,8 @@ export class SimulatedEnvironment implements Environment {
     return this.#run({ removal: 'orphans', confirmedVolumes });
   }
 
-  remove(): Result {
-    return this.#run({ removal: 'application' });
+  remove(confirmedVolumes: readonly string[]): Result {
+    return this.#run({ removal: 'application', confirmedVolumes });
   }
 
   moveDockerDirectory(host: string, remainder: Remainder): void {

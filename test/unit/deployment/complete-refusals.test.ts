@@ -1,6 +1,7 @@
 // Tests that a refusal names everything that `--confirm-volumes` would then allow.
 import { describe, expect, test } from 'vitest';
 import { planPreparation } from '../../../src/deployment/index.ts';
+import { expectGuarded } from './guarded.ts';
 import { checkedServer, db, onHosts, plan, type Sample, serverWithVolume, withVolume } from './sample.ts';
 
 const twoVolumes = { ...db, mounts: { '/data': 'shop_data', '/uploads': 'shop_uploads' } };
@@ -60,8 +61,8 @@ describe('a move that drops a volume, after the copy of another one has stopped 
     expect(refusal).not.toContain('--confirm-volumes');
   });
 
-  test('gets only a warning if nothing else is refused', () => {
-    expect(plan(moveOf(checkedServer))).toMatchObject({ refusal: '', warning: expect.stringContaining(dropped) });
+  test('is refused although the file has no volume left', () => {
+    expectGuarded(moveOf(checkedServer), 'db', dropped);
   });
 });
 

@@ -267,9 +267,10 @@ test.each<[string, boolean, Partial<SampleContainer>]>([
   ['belongs to another project', false, { project: 'blog' }],
   ['is a one-off container', false, { isOneOff: true }],
   ['has its volume', false, { mounts: { '/data': 'shop_other' } }],
-])('a new service gets a warning about the data of a former one that %s: %s', (_, warns, container) => {
+])('a new service is refused for the data of a former one that %s: %s', (_, isRefused, container) => {
   const { refusal, warning } = change(withVolume('other'), { name: 'shop-old-1', status: 'exited', ...container });
-  expect([refusal, warning.includes('and db would get shop_other instead')]).toEqual(['', warns]);
+  expect(refusal).toEqual(isRefused ? expect.stringContaining('and db would get shop_other instead') : '');
+  expect(warning).not.toContain('shop_other');
 });
 
 describe('a directory whose files could not be listed', () => {
@@ -380,7 +381,7 @@ test('a confirmed second instance still gets a warning', () => {
 
 test('a stopped instance with its own volume does not move to another volume without a confirmation', () => {
   const service = { ...onHosts('b'), ...withVolume('other'), labels: { SERVICE_SEPARATE_VOLUMES: 'true' } };
-  expect(change(service, { status: 'exited' }).refusal).toContain('on b would be separate from that on a');
+  expect(change(service, { status: 'exited' }).refusal).toContain('shop_data, which would not move to b');
 });
 
 test('a new service is not separated from the data of a relative path, even if it comes first in the file', () => {

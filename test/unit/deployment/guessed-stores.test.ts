@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { planTask } from '../../../src/deployment/index.ts';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { expectGuarded } from './guarded.ts';
 import {
   checkedServer,
   dependingOn,
@@ -52,32 +53,31 @@ test('x-shared-data alone does not let two versions overlap', () => {
   expect(plan(sampleOf(shared, { ...container, isOutdated: true })).actions[0]).toBe('api a recreate in place');
 });
 
-test.each([[[]], [['--migrate']]])('a task with the command %j gets a warning, which the key ends', (words) => {
+test.each([[[]], [['--migrate']]])('a task with the command %j is refused, unless the service has the key', (words) => {
   const run = (api: object) => {
     const workstation = ['task api', ...words.map((word) => `task-word ${word}`)].join('\n');
     const sample = { ...sampleOf(api, container), rollout: 'api', sections: { workstation } };
     return planTask(reportOf(sample), { ...requestOf(sample), isTask: true });
   };
-  expect(run({})).toMatchObject({ refusals: [], warnings: [expect.stringContaining(hint)] });
+  expect(run({})).toMatchObject({ refusals: [expect.stringContaining(hint)] });
   expect(run(shared)).toMatchObject({ refusals: [], warnings: [] });
 });
 
 test.each([false, true])(
-  'a second project gets a warning without a command, which the key ends (strict: %s)',
+  'a second project is refused without a command, unless the service has the key (strict: %s)',
   (strict) => {
     const beside = (api: object) =>
       plan({ ...sampleOf(api, { ...container, name: 'blue-api-1', project: 'blue' }), strict });
-    const { refusal, warning } = beside({});
-    expect(refusal).toBe('');
-    expect(warning).toContain('while api of the project blue still does');
-    expect(warning).not.toContain('docker');
+    const { refusal } = beside({});
+    expect(refusal).toContain('while api of the project blue still does');
+    expect(refusal).not.toContain('docker');
     expect(beside(shared)).toMatchObject({ refusal: '', warning: '' });
   },
 );
 
-test('its replicas get a warning, which the key ends', () => {
-  expect(plan(sampleOf({ scale: 2 }, container)).warning).toContain(hint);
-  expect(plan(sampleOf({ scale: 2, ...shared }, container)).warning).toBe('');
+test('its replicas are refused, unless it has the key', () => {
+  expectGuarded(sampleOf({ scale: 2 }, container), 'api', hint);
+  expect(plan(sampleOf({ scale: 2, ...shared }, container))).toMatchObject({ refusal: '', warning: '' });
 });
 
 describe('beside its container under a former name', () => {
@@ -88,10 +88,11 @@ describe('beside its container under a former name', () => {
     expect(plan({ ...sampleOf({}, former), confirm: ['api'] }).refusal).toBe('');
   });
 
-  test('it only gets a warning if the guess is the only evidence of a rename', () => {
-    expect(plan(sampleOf(withVolume('data', '/data/uploads'), former))).toMatchObject({
-      refusal: '',
-      warning: expect.stringContaining('would write to shop_data while backend still does'),
-    });
+  test('it is also refused if the guess is the only evidence of a rename', () => {
+    expectGuarded(
+      sampleOf(withVolume('data', '/data/uploads'), former),
+      'api',
+      'would write to shop_data while backend still does',
+    );
   });
 });

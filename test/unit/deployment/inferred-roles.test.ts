@@ -165,7 +165,10 @@ describe('a directory that contains data', () => {
   const all = { db: mounting('./data/x:/x'), web: mounting('./data:/www:ro') };
 
   test('stays a copy after the data has been filled', () => {
-    const sections = { 'data a': `${filled['data a']}\nfilled portolan-data/shop/data/x` };
+    const sections = {
+      'data a': `${filled['data a']}\nfilled portolan-data/shop/data/x`,
+      'contents a 1:1': `${data}/data\tx`,
+    };
     expect(mountsOf(withPaths({ services: all, sections }, 'tracked', 'untracked'), 'web')).toEqual([
       `${copy}:/www:ro`,
       `${data}/data/x:/www/x:ro`,
@@ -207,7 +210,9 @@ describe('stated data', () => {
     ['a one-off container', { isOneOff: true }],
     ['a similar path of another service', { mounts: { '/file': '/srv/data' } }],
   ])('is not taken from %s', (_, container) => {
-    expect(mountsWith({ running: { a: [{ ...former, ...container }] } })).toEqual([`${data}/data:/file`]);
+    expect(mountsWith({ running: { a: [{ ...former, ...container }] }, confirm: ['db'] })).toEqual([
+      `${data}/data:/file`,
+    ]);
   });
 
   test.each([
@@ -316,5 +321,5 @@ test('a new target of a backup of the data is not mistaken for a new target of t
     running: running({ mounts: { '/file': `${data}/data`, '/old': backup } }),
     sections: filled,
   };
-  expect(planDerived(withPaths(sample, 'absent')).warning).toContain(`gets ${backup} at /new instead of /old`);
+  expect(planDerived(withPaths(sample, 'absent')).refusal).toContain(`gets ${backup} at /new instead of /old`);
 });

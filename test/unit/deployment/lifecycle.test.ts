@@ -117,7 +117,7 @@ describe('a leaving service keeps running until a new one works', () => {
     ['another volume', { ...onHosts('a'), ...serverWithVolume }, { mounts: { '/data': 'shop_other' } }],
   ])('if that has %s', (_, service, container) => {
     const running = { a: [{ name: web.name, ...container }] };
-    expect(plan({ services: { site: service }, running, removal: 'orphans' }).actions).toEqual([
+    expect(plan({ services: { site: service }, running, removal: 'orphans', confirm: ['site'] }).actions).toEqual([
       expect.stringMatching(/^site . create$/),
       expect.stringMatching(/^web a remove/),
     ]);

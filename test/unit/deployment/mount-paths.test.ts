@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { planPreparation, planTask } from '../../../src/deployment/index.ts';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { expectGuarded } from './guarded.ts';
 import {
   anonymous,
   checkedServer,
@@ -68,21 +69,23 @@ test('an unchanged container that has inherited a volume keeps running', () => {
   ]);
 });
 
-test('a renamed store inherits nothing, which the plan and its last line say', () => {
+test('a renamed store inherits nothing, so it needs a confirmation', () => {
   const { services, ...sample } = sampleOf({ ...withVolume('data', parent), expose: [5432] }, changed);
-  const { refusal, warning, steps } = plan({ ...sample, services: { main: services['db']! }, removal: 'orphans' });
-  expect(refusal).toBe('');
-  expect(warning).toContain(`db on a keeps ${declared} in shop_data, and main would no longer mount it.`);
-  expect(stepsOfKinds(steps, 'qualify_result')).toEqual([expect.stringContaining('main does not get the data of db')]);
+  expectGuarded(
+    { ...sample, services: { main: services['db']! }, removal: 'orphans' },
+    'main',
+    `db on a keeps ${declared} in shop_data, and main would no longer mount it.`,
+  );
 });
 
-test('a move inherits nothing, which its refusal says, and also the last line after the copy has stopped the container', () => {
+test('a move inherits nothing, which its refusal says, also after the copy has stopped the container', () => {
   const moved = { ...withVolume('data', parent), ...onHosts('b') };
   expect(plan(sampleOf(moved, changed)).refusal).toContain(`${declared} would start empty even after a copy`);
-  const { steps } = plan(sampleOf(moved, { ...changed, status: 'exited' }, { confirm: ['db'] }));
-  expect(stepsOfKinds(steps, 'qualify_result')).toEqual([
-    expect.stringContaining(`starts with an empty ${declared} on b`),
-  ]);
+  expectGuarded(
+    sampleOf(moved, { ...changed, status: 'exited' }),
+    'db',
+    `${declared} would start empty even after a copy`,
+  );
 });
 
 test('a task inherits nothing, and gets a warning', () => {
@@ -132,21 +135,22 @@ describe('if the container has an anonymous volume at the former path', () => {
   });
 });
 
-test('a new path gets a warning also if the image declares no volume at the former one', () => {
-  const { refusal, warning } = plan(sampleOf(withVolume('data', parent), original, { imageVolumes: [parent] }));
-  expect([refusal, warning]).toEqual([
-    '',
-    expect.stringContaining(`gets shop_data at ${parent} instead of ${declared}`),
-  ]);
+test('a new path is refused if the image declares no volume at the former one', () => {
+  expectGuarded(
+    sampleOf(withVolume('data', parent), original, { imageVolumes: [parent] }),
+    'db',
+    `gets shop_data at ${parent} instead of ${declared}`,
+  );
 });
 
-test('an image that no longer declares the volume gets a warning that the mount ends', () => {
+test('an image that no longer declares the volume is refused, because the mount ends', () => {
   const imageId = 'sha256:111111111111aaaa';
   const sections = { [`initial-images a ${imageId}`]: JSON.stringify([imageId, { Volumes: { [declared]: {} } }]) };
-  const { warning } = plan(
+  expectGuarded(
     sampleOf(withVolume('data', parent), { ...changed, imageId }, { imageVolumes: [parent], sections }),
+    'db',
+    `gets shop_data at ${parent} instead of ${declared}`,
   );
-  expect(warning).toContain(`gets shop_data at ${parent} instead of ${declared}`);
 });
 
 test('a removed mount is not refused before the pull shows whether the image declares a volume there', () => {

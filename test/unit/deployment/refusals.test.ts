@@ -517,10 +517,6 @@ test.each<[string, Sample]>([
     },
   ],
   [
-    'a volume at another target',
-    { services: { db: { ...onHosts('a'), ...withVolume('data', '/var/db') } }, running: { a: [db] } },
-  ],
-  [
     'an anonymous volume that the file declares',
     {
       services: { db: { ...onHosts('a'), volumes: [{ type: 'volume', target: '/data' }] } },
@@ -530,10 +526,6 @@ test.each<[string, Sample]>([
   [
     "another project's container with the same volume",
     { services: { postgres: { ...onHosts('a'), ...serverWithVolume } }, running: { a: [{ ...db, project: 'blog' }] } },
-  ],
-  [
-    'a former service with another volume',
-    { services: { postgres: { ...onHosts('a'), ...withVolume('other') } }, running: { a: [db] } },
   ],
   [
     "another project's container with the same port",

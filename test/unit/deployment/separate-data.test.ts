@@ -1,5 +1,6 @@
-// Tests the warnings about a container that starts without the data of another, which also qualify the last line.
+// Tests the plans in which a container starts without the data of another.
 import { describe, expect, test } from 'vitest';
+import { expectGuarded } from './guarded.ts';
 import {
   checkedServer,
   db,
@@ -18,32 +19,29 @@ function outputOf(sample: Sample) {
 }
 
 describe('a store that is renamed together with its volume', () => {
-  const rename = (host: string, sample: Partial<Sample> = {}, image = 'postgres:17') =>
-    outputOf({
-      services: { main: { ...onHosts(host), ...checkedServer, ...withVolume('other'), image } },
-      running: { a: [{ ...db, image: 'postgres:16' }] },
-      removal: 'orphans',
-      ...sample,
+  const renamed = (host: string, sample: Partial<Sample> = {}, image = 'postgres:17'): Sample => ({
+    services: { main: { ...onHosts(host), ...checkedServer, ...withVolume('other'), image } },
+    running: { a: [{ ...db, image: 'postgres:16' }] },
+    removal: 'orphans',
+    ...sample,
+  });
+  const rename = (...parts: Parameters<typeof renamed>) => outputOf(renamed(...parts));
+
+  describe.each([
+    ['a', 'db on a keeps /data in shop_data, and main would get shop_other instead.'],
+    ['b', 'main starts empty on b, and does not get the data that db has in shop_data on a'],
+  ])('on the host %s', (host, text) => {
+    test.each(['orphans', undefined] as const)('needs a confirmation with the removal %s', (removal) => {
+      expectGuarded(renamed(host, { removal }), 'main', text);
+      expect(rename(host, { removal }).refusal).toMatch(/add --confirm-volumes=main$/);
     });
 
-  test.each(['a', 'b'])(
-    'is said to start empty on the host %s, without a command that would displace new rows',
-    (host) => {
-      const { refusal, warning, lastLine } = rename(host);
-      expect(refusal).toBe('');
-      expect(warning).toContain(
-        `main starts empty on ${host}, and does not get the data that db has in shop_data on a`,
-      );
-      expect(warning).not.toContain('docker');
-      expect(lastLine).toContain('main does not get the data of db, which stays on a.');
-    },
-  );
-
-  test('gets the same warning while the former one keeps running', () => {
-    expect(rename('b', { removal: undefined }).lastLine).toContain('main does not get the data of db');
+    test('gets no command that would displace new rows once it is confirmed', () => {
+      expect(rename(host, { confirm: ['main'] }).warning).not.toContain('docker');
+    });
   });
 
-  test('gets none if its volume has data, or if it runs another program', () => {
+  test('is accepted if its volume has data, or if it runs another program', () => {
     const none = { refusal: '', warning: '', lastLine: '' };
     expect(rename('b', { sections: { 'volume-sizes b': 'shop_other 40MB' } })).toEqual(none);
     expect(rename('b', {}, 'redis:7')).toEqual(none);
@@ -62,23 +60,23 @@ describe('a running service that gains a volume', () => {
       strict: true,
     });
 
-  test("is told that it does not see the files of the other host's service", () => {
+  test("is refused if it would not see the files of the other host's service", () => {
     expect(gain({})).toEqual({
-      refusal: '',
-      warning:
-        'worker on b would not see the files that web has on a in the volume shop_data. Give both the same hosts:\n  x-hosts: a',
-      lastLine: 'qualify_result - worker on b does not see the files that web has on a in the volume shop_data.',
+      refusal:
+        'worker on b would not see the files that web has on a in the volume shop_data. Give both the same hosts:\n  x-hosts: a\nIf that is safe or intended, add --confirm-volumes=worker',
+      warning: '',
+      lastLine: '',
     });
   });
 
   test('gets one remedy if both services gain it', () => {
-    expect(gain({}, { a: [web] }).warning.match(/x-hosts: \w/g)).toEqual(['x-hosts: a']);
+    expect(gain({}, { a: [web] }).refusal.match(/x-hosts: \w/g)).toEqual(['x-hosts: a']);
   });
 
-  test('gets no warning on the same host, with separate volumes, or once it has the volume', () => {
+  test('is accepted on the same host, with separate volumes, or once it has the volume', () => {
     const none = { refusal: '', warning: '', lastLine: '' };
     expect(gain(onHosts('a'), { a: [{ ...web, mounts: db.mounts! }, worker], b: [] })).toEqual(none);
-    expect(gain({ labels: { SERVICE_SEPARATE_VOLUMES: 'true' } }).lastLine).toBe('');
+    expect(gain({ labels: { SERVICE_SEPARATE_VOLUMES: 'true' } }).refusal).toBe('');
     expect(gain({}, { b: [{ ...worker, mounts: db.mounts! }] })).toEqual(none);
   });
 });

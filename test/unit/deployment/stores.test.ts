@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { planTask } from '../../../src/deployment/index.ts';
 import { isStoreImage } from '../../../src/deployment/decisions/stores/known-stores.ts';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { expectGuarded } from './guarded.ts';
 import {
   checkedServer,
   serverWithVolume,
@@ -98,9 +99,9 @@ describe('a store under a new name', () => {
   });
 });
 
-test('two servers that the file gives one volume get a warning, and a sidecar does not', () => {
-  expect(plan({ services: { db: store, second: store } }).warning).toContain('db and second share shop_data on a');
-  expect(plan({ services: { db: { ...store, scale: 2 } } }).warning).toContain('The replicas of db share shop_data');
+test('two servers that the file gives one volume are refused, and a sidecar is not', () => {
+  expectGuarded({ services: { db: store, second: store } }, 'db', 'db and second would share shop_data on a');
+  expectGuarded({ services: { db: { ...store, scale: 2 } } }, 'db', 'The replicas of db would share shop_data');
   const sidecar = { ...store, command: ['sh', '-c', 'pg_dump -U postgres postgres'] };
   expect(plan({ services: { db: store, sidecar } })).toMatchObject({ refusal: '', warning: '' });
 });
@@ -154,15 +155,12 @@ describe('a one-off container of a store', () => {
     expect(refusals[0]).not.toContain('--confirm-volumes');
   });
 
-  test("gets a warning if it would start a server beside another project's", () => {
+  test("is refused if it would start a server beside another project's", () => {
     const other = { ...db, name: 'old-db-1', project: 'old' };
-    expect(run([], other)).toMatchObject({ refusals: [], warnings: [expect.stringContaining('of the project old')] });
-    expect(run([], { ...db, name: 'shop-main-1' }).warnings).toContainEqual(expect.stringContaining('A second server'));
+    expect(run([], other).refusals).toEqual([expect.stringContaining('of the project old')]);
+    expect(run([], other, ['db']).refusals).toEqual([]);
+    expect(run([], { ...db, name: 'shop-main-1' }).refusals).toContainEqual(expect.stringContaining('A second server'));
     expect(run(['psql'], other)).toMatchObject({ refusals: [], warnings: [] });
-  });
-
-  test('gets a warning from a script that does not report its command', () => {
-    expect(run(undefined)).toMatchObject({ refusals: [], warnings: [expect.stringContaining('a second server')] });
   });
 });
 

@@ -1,6 +1,7 @@
 // Tests that two servers never write to the data of one store.
 import { describe, expect, test } from 'vitest';
 import type { SampleContainer } from '../../helpers/deployment-report.ts';
+import { expectGuarded } from './guarded.ts';
 import { serverWithVolume, db, dependingOn, onHosts, plan, type Sample, withVolume } from './sample.ts';
 
 const store = { ...onHosts('a'), ...serverWithVolume, image: 'postgres:17' };
@@ -74,12 +75,16 @@ describe.each([
   const beside = (container: Partial<SampleContainer>, own: SampleContainer[] = []) =>
     plan({ services: { db: store }, running: { a: [...own, { ...original, ...identity, ...container }] } });
 
-  test('gets a warning if it is stopped, but returns after a reboot', () => {
-    expect(beside({ status: 'exited', restart: 'always' })).toMatchObject({
-      refusal: '',
-      warning: expect.stringContaining(`with ${identity.name}, which Docker starts again after a reboot`),
-    });
+  test('is refused if it is stopped but returns after a reboot, unless the service already has the volume', () => {
+    const text = expect.stringContaining(`with ${identity.name}, which Docker starts again after a reboot`);
+    expect(beside({ status: 'exited', restart: 'always' }).refusal).toEqual(text);
+    expect(beside({ status: 'exited', restart: 'always' }, [original])).toMatchObject({ refusal: '', warning: text });
     expect(beside({ status: 'exited', restart: 'unless-stopped' }).warning).toBe('');
+  });
+
+  test("is refused if it runs while the service's own container is stopped, or has another volume", () => {
+    expect(beside({}, [{ ...original, status: 'exited' }]).refusal).toContain('would write to shop_data while');
+    expect(beside({}, [{ ...original, mounts: {} }]).refusal).toContain(`would share shop_data with ${identity.name}`);
   });
 
   test('gets a warning if both are already running', () => {
@@ -97,50 +102,9 @@ test('a store does not take the volume of one that is still running with it', ()
   );
 });
 
-test('a store that starts beside its one-off container gets a warning', () => {
+test('a store that starts beside its one-off container needs a confirmation', () => {
   const task = { ...original, name: 'shop-db-run-1', isOneOff: true };
-  expect(plan({ services: { db: store }, running: { a: [task] } }).warning).toContain(
-    'shop-db-run-1 on a can write to shop_data',
-  );
-});
-
-describe('despite "order: start-first", a service stops first', () => {
-  const actionsOf = (service: object, image = 'app:1', others = {}) =>
-    plan({
-      services: {
-        db: { ...store, image: 'app:2', deploy: { update_config: { order: 'start-first' } }, ...service },
-        ...others,
-      },
-      running: { a: [{ ...db, image, isOutdated: true }] },
-    }).actions;
-
-  test.each([1433, 1521, 2379, 3306, 5432, 5672, 6379, 9042, 9092, 27_017])('with the cluster port %i', (port) => {
-    expect(actionsOf({ labels: { SERVICE_CLUSTER_PORTS: `${port}` } })).toContain('db a recreate in place');
-  });
-
-  test.each(['mysql:8', 'mariadb', 'mongo:7', 'redis:7', 'valkey/valkey', 'rabbitmq:4', 'minio/minio'])(
-    'if it has run %s',
-    (image) => {
-      expect(actionsOf({}, image)).toContain('db a recreate in place');
-    },
-  );
-
-  test.each(['mysqld', 'init && /usr/bin/mongod', 'sh -ec redis-server', 'gosu db postgres', 'exec mariadbd'])(
-    'with the entry point "%s"',
-    (entrypoint) => {
-      expect(actionsOf({ entrypoint })).toContain('db a recreate in place');
-    },
-  );
-
-  test('if a client names it in a variable, and it needs only a job', () => {
-    const others = {
-      web: { ...onHosts('a'), image: 'web', environment: { DB_HOST: 'db' } },
-      init: { ...onHosts('a'), image: 'init' },
-    };
-    expect(actionsOf(dependingOn('init', { condition: 'service_completed_successfully' }), 'app:1', others)).toContain(
-      'db a recreate in place',
-    );
-  });
+  expectGuarded({ services: { db: store }, running: { a: [task] } }, 'db', 'shop-db-run-1 on a can write to shop_data');
 });
 
 test("a store is protected at its image's volume, even if the path suggests other files", () => {
@@ -175,15 +139,12 @@ test.each(['shop-worker-1', 'shop-db-2'])(
   },
 );
 
-test('a second server that the file declares gets a warning only for the same volume', () => {
+test('a second server that the file declares is refused only for the same volume', () => {
   const planWith = (source: string) =>
     plan({
       services: { db: { ...store, tmpfs: '/tmp' }, main: { ...store, ...withVolume(source), tmpfs: '/tmp' } },
       running: { a: [original] },
     });
-  expect(planWith('data')).toMatchObject({
-    refusal: '',
-    warning: expect.stringContaining('db and main share shop_data'),
-  });
-  expect(planWith('other').warning).toBe('');
+  expect(planWith('data').refusal).toMatch(/^db and main would share shop_data.*--confirm-volumes=main$/s);
+  expect(planWith('other')).toMatchObject({ refusal: '', warning: '' });
 });

@@ -34,12 +34,11 @@ interface Split {
 export function splitsOf(situation: Situation, placement: Placement, all: readonly Placement[]): readonly Split[] {
   const separation = separateInstance(situation, placement);
   const split = splitVolume(situation, placement, all, isNew);
-  const isRefused = isError(situation, 'declared');
   return [
     ...(separation === undefined
       ? []
-      : [{ text: separation, isRefused: isRefused || maySplitData(situation, placement) }]),
-    ...(split === undefined ? [] : [{ text: split.text, isRefused, isShared: true }]),
+      : [{ text: separation, isRefused: isError(situation, 'declared') || maySplitData(situation, placement) }]),
+    ...(split === undefined ? [] : [{ text: split.text, isRefused: true, isShared: true }]),
   ];
 }
 
@@ -128,8 +127,6 @@ const lacksSource: Arrival = ({ containers }, source) =>
 interface SplitVolume {
   readonly mount: Mount;
   readonly text: string;
-  /** The fault without its remedy, for the final summary. */
-  readonly summary: string;
 }
 
 /** Returns a volume that a running service gains, while another service has its files on another host. */
@@ -175,7 +172,6 @@ function splitVolume(
     return {
       mount,
       text: `${service.name} on ${hostNames(apart)} would not see ${files}. Give both the same hosts:\n  ${hostsLine(otherOnHosts)}`,
-      summary: `${service.name} on ${hostNames(apart)} does not see ${files}.`,
     };
   }
   return undefined;

@@ -1,4 +1,5 @@
-/** Warns where a service keeps its volume, but the file has changed the path at which it is mounted. */
+/** Finds where a service keeps its volume, but the file has changed the path at which it is mounted. */
+import { isLentByContainer, isLentByService } from '../../decisions/data/borrowing.ts';
 import { isBeneathTmpfs } from '../../decisions/data/changes.ts';
 import { inheritedSourcesOf } from '../../decisions/data/inheritance.ts';
 import { hasSource, locationOf, relocatedPathOf } from '../../decisions/data/places.ts';
@@ -7,19 +8,32 @@ import type { Placement } from '../../decisions/placement/placement.ts';
 import type { ServiceOnHost } from '../../decisions/placement/service-on-host.ts';
 import { pathWithin } from '../../input/data-names.ts';
 import type { Container, ContainerMount } from '../../input/hosts.ts';
+import type { Image } from '../../input/images.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type PlanFinding, type PlanFindings, summaryNote, warning } from '../finding.ts';
 import { detachmentAdvice } from './detachment.ts';
 import { overriddenVolumesFromOf } from './overridden-volumes-from.ts';
+import { existingRisk, newRisk, type Risk } from './risk.ts';
 import { separatedPartsOf } from './separated-parts.ts';
-import { coveredPartsOf } from './unmounted.ts';
 
-export function* warnOfMountPaths(situation: Situation, { targets }: Placement): PlanFindings {
+/** Only the image shows whether the former path of a mount stays too. */
+export function* pathRisksOf(situation: Situation, placement: Placement): Iterable<Risk> {
+  if (situation.request.isTask === true) return;
+  yield* movedInheritancesOf(placement).map(newRisk);
+  for (const serviceOnHost of placement.targets) {
+    const { host, service } = serviceOnHost;
+    yield* separatedPartsOf(situation, serviceOnHost).map(newRisk);
+    if (host.images.has(service.image)) yield* newTargetsOf(situation, serviceOnHost).map(newRisk);
+    yield* relocatedInheritancesOf(serviceOnHost).map(existingRisk);
+    yield* overriddenVolumesFromOf(situation, serviceOnHost).map(({ text }) => existingRisk(text));
+  }
+}
+
+/** Compose passes these mounts on, so the service keeps its files. */
+export function* warnOfInheritedMounts(situation: Situation, { targets }: Placement): PlanFindings {
   for (const serviceOnHost of targets) {
-    yield* [...separatedPartsOf(situation, serviceOnHost), ...relocatedInheritancesOf(serviceOnHost)].map(warning);
     const overridden = overriddenVolumesFromOf(situation, serviceOnHost);
-    for (const text of new Set(overridden.map((each) => each.text))) yield warning(text);
     if (overridden.length > 0)
       yield summaryNote(
         `${serviceOnHost.service.name} no longer shares the volume of the service in its volumes_from.`,
@@ -31,32 +45,27 @@ export function* warnOfMountPaths(situation: Situation, { targets }: Placement):
         if (overridden.some((each) => each.old === old)) continue;
         if (inherited.includes(old)) yield warnOfInheritance(serviceOnHost, old);
         else if (isBeneathTmpfs(situation, container, next)) yield warnOfTmpfs(serviceOnHost, old);
-        else if (old.holdsData) yield* warnOfNewTarget(serviceOnHost, container, old);
       }
     }
   }
 }
 
-export function* warnOfMovedInheritance(placement: Placement): PlanFindings {
-  for (const { text } of movedInheritancesOf(placement)) yield* [warning(text), summaryNote(text)];
-}
-
-/** A container on another host inherits nothing, so a copy of the volume does not reach the path that the program uses. */
-function movedInheritancesOf({
-  service,
-  targets,
-  leaving,
-}: Placement): readonly { readonly old: ContainerMount; readonly text: string }[] {
+/**
+ * A container on another host inherits nothing, so a copy of the volume does not reach the path that the program uses.
+ * losses.ts covers the writable mounts.
+ */
+function movedInheritancesOf({ service, targets, leaving }: Placement): readonly string[] {
   const containers = leaving.flatMap((serviceOnHost) => serviceOnHost.containers);
   return targets
     .filter((serviceOnHost) => serviceOnHost.containers.length === 0)
     .flatMap((serviceOnHost) =>
       containers
         .flatMap((container) => inheritedSourcesOf(serviceOnHost, container))
-        .map((old) => ({
-          old,
-          text: `${service.name} starts with an empty ${old.target} on ${serviceOnHost.host.name}, because the file lacks the mount of ${old.location} there.`,
-        })),
+        .filter(({ holdsData }) => !holdsData)
+        .map(
+          (old) =>
+            `${service.name} starts with an empty ${old.target} on ${serviceOnHost.host.name}, because the file lacks the mount of ${old.location} there.`,
+        ),
     );
 }
 
@@ -72,27 +81,13 @@ function relocatedInheritancesOf(serviceOnHost: ServiceOnHost): readonly string[
   return [...new Set(texts)];
 }
 
-/** Returns the warnings that a refusal must repeat, because none of its losses has them. */
-export function pathEffectsOf(situation: Situation, placement: Placement): readonly string[] {
-  const ofMoves = movedInheritancesOf(placement).filter(({ old }) => !old.holdsData);
-  const ofVolumesFrom = placement.targets.flatMap((serviceOnHost) => overriddenVolumesFromOf(situation, serviceOnHost));
-  const ofParts = placement.targets.flatMap((serviceOnHost) => [
-    ...separatedPartsOf(situation, serviceOnHost),
-    ...coveredPartsOf(situation, serviceOnHost),
-    ...relocatedInheritancesOf(serviceOnHost),
-  ]);
-  // Only the image shows whether the former path stays too.
-  const withImage = placement.targets.filter(({ host, service }) => host.images.has(service.image));
-  const texts = [...ofMoves, ...ofVolumesFrom, ...withImage.flatMap(newTargetsOf)].map(({ text }) => text);
-  return [...new Set([...texts, ...ofParts])];
-}
-
-function newTargetsOf(serviceOnHost: ServiceOnHost): readonly PlanFinding[] {
+function newTargetsOf(situation: Situation, serviceOnHost: ServiceOnHost): readonly string[] {
   return serviceOnHost.containers.flatMap((container) => {
     const inherited = inheritedSourcesOf(serviceOnHost, container);
     return container.mounts
       .filter((old) => old.holdsData && !old.isAnonymous && !inherited.includes(old))
-      .flatMap((old) => [...warnOfNewTarget(serviceOnHost, container, old)]);
+      .filter((old) => !isLentByService(situation, serviceOnHost, old) && !isLentByContainer(serviceOnHost, old))
+      .flatMap((old) => describeNewTarget(serviceOnHost, container, old) ?? []);
   });
 }
 
@@ -126,10 +121,16 @@ function warnOfTmpfs(serviceOnHost: ServiceOnHost, old: ContainerMount): PlanFin
   );
 }
 
-function* warnOfNewTarget({ service, host }: ServiceOnHost, container: Container, old: ContainerMount): PlanFindings {
-  if (service.mounts.some(({ target }) => target === old.target)) return;
+function describeNewTarget(
+  { service, host }: ServiceOnHost,
+  container: Container,
+  old: ContainerMount,
+): string | undefined {
+  if (service.mounts.some(({ target }) => target === old.target)) return undefined;
   // A mount that was passed on ends with the image that has declared its path.
-  const wasInherited = host.initialImages.get(container.imageId)?.volumes.includes(old.target) ?? false;
+  const declaresPath = (image: Image | undefined): boolean => image?.volumes.includes(old.target) ?? false;
+  const wasInherited =
+    declaresPath(host.initialImages.get(container.imageId)) && !declaresPath(host.images.get(service.image));
   // The further mount of data within a copy ends with that copy.
   const contains = ({ target }: Pick<ContainerMount, 'target'>): boolean =>
     pathWithin(target, old.target) !== undefined;
@@ -142,9 +143,7 @@ function* warnOfNewTarget({ service, host }: ServiceOnHost, container: Container
     hasSource(host, mount, old) ||
     (mount.data !== undefined && mount.source === old.source && !isMounted(locationOf(host, mount), mount.target));
   const moved = service.mounts.find((mount) => isSameData(mount) && isNewTarget(mount.target));
-  if (moved === undefined) return;
+  if (moved === undefined) return undefined;
   const location = moved.data === undefined ? old.location : locationOf(host, moved);
-  yield warning(
-    `${service.name} on ${host.name} gets ${location} at ${moved.target} instead of ${old.target}. It finds its files only if it looks for them at the new path.`,
-  );
+  return `${service.name} on ${host.name} gets ${location} at ${moved.target} instead of ${old.target}. It finds its files only if it looks for them at the new path. Whatever it writes to a path without a mount is deleted with its container, and so is what ${container.name} has written to such a path.`;
 }

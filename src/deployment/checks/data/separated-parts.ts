@@ -1,5 +1,6 @@
 /** Finds the inner paths that a service stops seeing, because their data is not within the directory of the outer path. */
 import { posix } from 'node:path';
+import { isInherited } from '../../decisions/data/inheritance.ts';
 import { locationOf } from '../../decisions/data/places.ts';
 import { isCopy } from '../../decisions/paths/copies.ts';
 import type { ServiceOnHost } from '../../decisions/placement/service-on-host.ts';
@@ -7,13 +8,12 @@ import { pathWithin } from '../../input/data-names.ts';
 import type { Situation } from '../../input/situation.ts';
 
 /** A copy gets a further mount for the data within it. That mount ends when the copy becomes data itself. */
-export function separatedPartsOf(
-  { project }: Situation,
-  { service, host, containers }: ServiceOnHost,
-): readonly string[] {
+export function separatedPartsOf({ project }: Situation, serviceOnHost: ServiceOnHost): readonly string[] {
+  const { service, host, containers } = serviceOnHost;
   const ended = containers
     .flatMap(({ mounts }) => mounts)
-    .filter((old) => !isCopy(old) && !service.mounts.some(({ target }) => target === old.target));
+    .filter((old) => !isCopy(old) && !service.mounts.some(({ target }) => target === old.target))
+    .filter((old) => !isInherited(serviceOnHost, old));
   const texts = ended.flatMap((old) =>
     service.mounts.flatMap((outer) => {
       const part = pathWithin(outer.target, old.target);

@@ -1,50 +1,57 @@
 /** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
 import { formatList } from '../../../views/index.ts';
-import { lenderMountsOf } from '../../decisions/data/borrowing.ts';
+import { coveredPartsOf, isNewMount } from '../../decisions/data/covered-parts.ts';
+import { dataBehindCopyOf, hasCopy, mayHaveFurtherFiles } from '../../decisions/data/data-behind-copies.ts';
 import {
-  dataLocationOf,
   isMountedBy,
   isNamedVolume,
   locationOf,
-  mayHaveNestedFiles,
+  mayHaveFiles,
   type Place,
   stateOf,
 } from '../../decisions/data/places.ts';
 import { isCopy } from '../../decisions/paths/copies.ts';
-import { endsLike } from '../../decisions/paths/relative-paths.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import type { ServiceOnHost } from '../../decisions/placement/service-on-host.ts';
 import { roleLine } from '../../input/block.ts';
 import { isDataName, overlap, pathWithin } from '../../input/data-names.ts';
-import { linkedPathOf } from '../../input/hosts.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { type PlanFindings, warning } from '../finding.ts';
+import { type Risk, riskOf } from './risk.ts';
 
-export function* warnOfUnmountedData(situation: Situation, placement: Placement): PlanFindings {
+export function* hiddenDataOf(situation: Situation, placement: Placement): Iterable<Risk> {
+  // A one-off container takes nothing from the service's own.
+  const isDeployed = situation.request.isTask !== true;
   for (const serviceOnHost of placement.targets) {
-    yield* coveredPartsOf(situation, serviceOnHost).map(warning);
-    for (const mount of serviceOnHost.service.mounts) {
-      const texts = [dataBehindCopy(placement, serviceOnHost, mount), dataBehindAdoption(serviceOnHost, mount)];
-      if (isNewMount(serviceOnHost, mount)) texts.push(dataUnderOtherName(situation, serviceOnHost, mount));
-      yield* texts.filter((text) => text !== undefined).map(warning);
+    const { service, host } = serviceOnHost;
+    for (const { mount, outer, part, hostPath } of coveredPartsOf(situation, serviceOnHost)) {
+      if (!mayHaveFiles(host, hostPath)) continue;
+      const isSetting = !outer.holdsData && outer.source.startsWith('/');
+      // A tmpfs states that its path needs no files, and the container may have it already.
+      yield riskOf(
+        isDeployed && mount.type !== 'tmpfs' && !isSetting,
+        `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`,
+      );
+    }
+    for (const mount of service.mounts) {
+      const place = dataBehindCopyOf(placement, serviceOnHost, mount);
+      if (place === undefined) continue;
+      const isNew = isDeployed && !hasCopy(placement, mount) && mayHaveFurtherFiles(situation, place, mount);
+      yield riskOf(isNew, describeCopy(serviceOnHost, mount, place));
     }
   }
 }
 
-export function coveredPartsOf(situation: Situation, serviceOnHost: ServiceOnHost): readonly string[] {
-  const { service } = serviceOnHost;
-  const lent = lenderMountsOf(situation, service)
-    .map(({ mount }) => mount)
-    .filter((mount) => mount.type !== 'tmpfs' && !service.mounts.some(({ target }) => target === mount.target));
-  const added = [...service.mounts, ...lent].filter((mount) => isNewMount(serviceOnHost, mount));
-  return added.flatMap((mount) => coveredPart(serviceOnHost, mount) ?? []);
-}
-
-/** Docker does not list the key `tmpfs` among a container's mounts, so only changed settings suggest a new one. */
-function isNewMount({ containers }: ServiceOnHost, mount: Mount): boolean {
-  if (mount.type === 'tmpfs' && !containers.some(({ isOutdated }) => isOutdated)) return false;
-  return !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));
+/** No container has such data mounted, so the plan takes nothing from a service. */
+export function* warnOfUnusedData(situation: Situation, { targets }: Placement): PlanFindings {
+  for (const serviceOnHost of targets) {
+    for (const mount of serviceOnHost.service.mounts) {
+      const texts = [dataBehindAdoption(serviceOnHost, mount)];
+      if (isNewMount(serviceOnHost, mount)) texts.push(dataUnderOtherName(situation, serviceOnHost, mount));
+      yield* texts.filter((text) => text !== undefined).map(warning);
+    }
+  }
 }
 
 /** Such data has the name under which a link would record the directory from `docker compose up`. */
@@ -55,62 +62,10 @@ function dataBehindAdoption({ service, host, containers }: ServiceOnHost, mount:
   return `${service.name} gets ${source} for ${relativePath}, and not the files that ${host.name} has in ${host.dataRoot}/${dataName}. A deployment after a removal would use those instead. To prevent that, write ${source} in the file.`;
 }
 
-/** A new mount within another one covers what that has there. */
-function coveredPart({ service, host, containers }: ServiceOnHost, mount: Mount): string | undefined {
-  const [outer] = containers
-    .flatMap(({ mounts }) => mounts.filter(({ target }) => pathWithin(target, mount.target) !== undefined))
-    .sort((a, b) => b.target.length - a.target.length);
-  if (outer === undefined || isCopy(outer)) return undefined;
-  const part = pathWithin(outer.target, mount.target)!;
-  if (!mount.isCopied && [outer.location, `${outer.location}/${part}`].includes(locationOf(host, mount)))
-    return undefined;
-  return `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`;
-}
-
-function dataBehindCopy(placement: Placement, serviceOnHost: ServiceOnHost, mount: Mount): string | undefined {
-  const { isCopied, dataName, relativePath } = mount;
-  if (!isCopied || dataName === undefined) return undefined;
-  const place =
-    unrecordedPlaceOf(serviceOnHost, mount, dataName) ?? remainingPlaceOf(placement, serviceOnHost, mount, dataName);
-  if (place === undefined) return undefined;
+function describeCopy(serviceOnHost: ServiceOnHost, { relativePath }: Mount, place: Place): string {
   const remedy =
     place.host === serviceOnHost.host ? 'To mount those' : `If it needs those on ${serviceOnHost.host.name}`;
   return `${serviceOnHost.service.name} gets a copy of ${relativePath}, and not the files that ${place.host.name} has in ${place.location}. ${remedy}, state the role of the path:\n  ${roleLine('data', relativePath!)}`;
-}
-
-/**
- * No link can record a directory from `docker compose up` if the host has data under its name or within it. The comparison
- * of the mounts then takes it for an absolute path that has left the file.
- */
-function unrecordedPlaceOf({ host, containers }: ServiceOnHost, mount: Mount, dataName: string): Place | undefined {
-  const hasData = host.volumes.has(dataName) || mayHaveNestedFiles(host, dataName);
-  if (!hasData || linkedPathOf(host, dataName) !== undefined) return undefined;
-  const old = containers
-    .flatMap(({ isDeployed, mounts }) => (isDeployed ? mounts : []))
-    .find(
-      ({ target, source, isReadOnly }) =>
-        target === mount.target && isReadOnly && endsLike(source, mount.relativePath!),
-    );
-  return old && { host, location: old.location };
-}
-
-/** The data outlives its containers, as after `remove`. A service that starts on a new host may have left it on another one. */
-function remainingPlaceOf(
-  { onHosts }: Placement,
-  serviceOnHost: ServiceOnHost,
-  mount: Mount,
-  dataName: string,
-): Place | undefined {
-  for (const { host, containers } of serviceOnHost.containers.length === 0
-    ? [serviceOnHost, ...onHosts]
-    : [serviceOnHost]) {
-    const location = dataLocationOf(host, dataName);
-    const isKnown = containers.some(({ mounts }) =>
-      mounts.some((each) => each.location === location || (each.target === mount.target && isCopy(each))),
-    );
-    if (location !== undefined && !isKnown) return { host, location };
-  }
-  return undefined;
 }
 
 /** A path has another name after its Compose file has moved, and a restore may have omitted the project's name. */

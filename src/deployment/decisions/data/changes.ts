@@ -5,7 +5,6 @@
 import { isDataMount } from '../../../base/lib/index.ts';
 import { overlap } from '../../input/data-names.ts';
 import type { Container, ContainerMount, Host } from '../../input/hosts.ts';
-import { repositoryOf } from '../../input/images.ts';
 import { unplannedContainersOn } from '../../input/lookups.ts';
 import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
@@ -17,6 +16,7 @@ import { isStartedOrCreated, isStateful, type ServiceOnHost } from '../placement
 import { isLentByContainer, isLentByService, unknownLendersOf } from './borrowing.ts';
 import { isInherited, mayBeBorrowed } from './inheritance.ts';
 import { hasSource, isUnresolved } from './places.ts';
+import { resembles } from './renames.ts';
 
 /** A mount that a container has, and that its successor will not have. */
 export interface Change {
@@ -71,7 +71,8 @@ function movesOf(situation: Situation, { service, targets, leaving }: Placement)
       if (isSamePath || old.isAnonymous || next?.source === old.source) return change;
       const mayBeLent = isLentByContainer(serviceOnHost, old) || hasUnknownOrigin(change);
       // The command that copies another mount stops the container, and this one must not vanish from the next plan.
-      return old.holdsData || mayBeLent ? { ...change, isAdvisory: true } : [];
+      if (mayBeLent) return { ...change, isAdvisory: true };
+      return old.holdsData ? change : [];
     }),
   );
 }
@@ -93,16 +94,11 @@ export function undecidedChangesOf(situation: Situation, placement: Placement): 
 const hasNewTarget = (change: Change): boolean =>
   change.next?.target !== change.old.target && (change.next !== undefined || isMountedAgain(change));
 
-/**
- * Whether a service gives up a place to which it writes. A rename is only a guess, and a service that the file has made
- * stateless may move.
- */
-export function leavesOwnData({ host, container, old, successor, isAdvisory }: Change): boolean {
+/** Whether a service gives up a place to which it writes. A service that a tmpfs has made stateless may move. */
+export function leavesOwnData({ host, container, old, next, successor, isAdvisory }: Change): boolean {
   if (isAdvisory || !old.holdsData || container.service !== successor.service.name) return false;
-  const serviceOnHost = { ...successor, host, containers: [container] };
   return (
-    host === successor.host ||
-    (isStateful(serviceOnHost) && (isStartedOrCreated(serviceOnHost) || isStateful(successor)))
+    host === successor.host || next?.type !== 'tmpfs' || isStateful({ ...successor, host, containers: [container] })
   );
 }
 
@@ -142,14 +138,13 @@ function renamesOf(situation: Situation, serviceOnHost: ServiceOnHost): readonly
   const containers = unplannedContainersOn(project, host).filter(
     (each) => each.project === project.name && !each.isOneOff,
   );
-  const hasSameImage = ({ image }: Container): boolean => repositoryOf(image) === repositoryOf(service.image);
   // A new service inherits nothing, so the same volume at another path does not replace a mount at the image's VOLUME.
   const isKeptByRename = (change: Change): boolean =>
     isBorrowed(situation, change) ||
     (isMountedAgain(change) && (change.next !== undefined || !isInherited(serviceOnHost, change.old)));
   return compare({ host, containers }, serviceOnHost).filter(
     (change) =>
-      !isKeptByRename(change) && (change.isSamePath || (change.old.holdsData && hasSameImage(change.container))),
+      !isKeptByRename(change) && (change.isSamePath || (change.old.holdsData && resembles(service, change.container))),
   );
 }
 

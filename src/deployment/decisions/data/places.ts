@@ -1,4 +1,5 @@
 /** Says where the files of a mount are, and what is known about them. */
+import { contentsKeyOf } from '../../input/contents.ts';
 import { isDataName, overlap, pathWithin } from '../../input/data-names.ts';
 import { type ContainerMount, type Host, linkedPathOf } from '../../input/hosts.ts';
 import { containersMounting } from '../../input/lookups.ts';
@@ -43,6 +44,10 @@ export const isAbsentFile = ({ isAbsent, source }: Mount): boolean => isAbsent =
 
 export const isMountedBy = ({ containers }: Pick<ServiceOnHost, 'containers'>, source: string): boolean =>
   containersMounting(containers, source).length > 0;
+
+/** A path that could not be listed may have files. listings.ts decides which paths are listed. */
+export const mayHaveFiles = ({ contents }: Host, path: string): boolean =>
+  contents.get(contentsKeyOf(path, []))?.names.length !== 0;
 
 /** A volume that a container mounts is not measured, and counts as filled. */
 export function stateOf(host: Host, mount: Mount): 'filled' | 'empty' | 'unknown' {

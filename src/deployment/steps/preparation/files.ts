@@ -1,6 +1,7 @@
 /** Asks what the workstation and the hosts have in their paths, copies and volumes. */
 import { changesOf } from '../../decisions/data/changes.ts';
 import { dependsOnFiles, omittedPartsOf } from '../../decisions/data/contents.ts';
+import { listingsOf } from '../../decisions/data/listings.ts';
 import { isNamedVolume, locationOf, stateOf } from '../../decisions/data/places.ts';
 import { copiedSourcesOf, mountedCopiesOf } from '../../decisions/paths/copies.ts';
 import { mayBeData, partOf, relativePathsOf } from '../../decisions/paths/relative-paths.ts';
@@ -90,5 +91,24 @@ export function contentsSteps(situation: Situation, placements: readonly Placeme
         : ['list_contents', to.name, agentImageOf(to), detail, namesMax, locationOf(to, next), ...omitted],
     ];
   });
-  return [...new Map(steps.map((step) => [step.join('\0'), step])).values()];
+  const listings = placements
+    .flatMap((each) => listingsOf(situation, each))
+    .sort((a, b) => Number(a.copy !== undefined) - Number(b.copy !== undefined))
+    .flatMap(({ host, path, copy }): PreparationStep[] => {
+      const omitted = copy?.omitted ?? [];
+      const onHost: PreparationStep = [
+        'list_contents',
+        host.name,
+        agentImageOf(host),
+        'names',
+        copy ? namesMax : 1,
+        path,
+        ...omitted,
+      ];
+      return copy ? [onHost, ['list_local_contents', '-', namesMax, copy.source, ...omitted]] : [onHost];
+    });
+  // A host reports one listing for each path, so the one with the most details comes last, and wins.
+  const keyOf = (step: PreparationStep): string =>
+    (step[0] === 'list_contents' ? step.toSpliced(3, 2) : step).join('\0');
+  return [...new Map([...listings, ...steps].map((step) => [keyOf(step), step])).values()];
 }

@@ -1,4 +1,5 @@
 /** Plans the rounds in which the hosts get their images: a survey, the pulls and builds, and the copies. */
+import { abandonedVolumesOf } from '../../decisions/data/abandoned-volumes.ts';
 import type { Choice } from '../../decisions/images/choice.ts';
 import { isBuiltWithTag } from '../../decisions/images/policy.ts';
 import { sourcesOf } from '../../decisions/images/sources.ts';
@@ -9,21 +10,23 @@ import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { ImageStepKind, PreparationStep } from '../../script/step.ts';
 
-/** Asks the hosts which images they have. */
+/** Asks the hosts which images they have. The ports of an image also show whether a removed service is a store. */
 export function imageSurveySteps(situation: Situation, placements: readonly Placement[]): readonly PreparationStep[] {
-  const onHosts = sourcesOf(situation, placements).flatMap(({ service, onHosts: all }) =>
-    all.map((serviceOnHost) => ({ ...serviceOnHost, service })),
+  const deployed = sourcesOf(situation, placements).flatMap(({ service, onHosts }) =>
+    onHosts.map((serviceOnHost) => ({ ...serviceOnHost, service })),
   );
-  return [...Map.groupBy(onHosts, ({ host }) => host.name)].flatMap(([host, own]): PreparationStep[] => {
+  const removed = placements.flatMap((each) => abandonedVolumesOf(situation, each));
+  const onHosts = [...deployed, ...removed.map(({ serviceOnHost }) => serviceOnHost)];
+  return [...Map.groupBy(onHosts, ({ host }) => host)].flatMap(([host, own]): PreparationStep[] => {
     const references = own.flatMap(({ service, containers }) => [
-      service.image,
+      ...(service.image === '' ? [] : [service.image]),
       ...containers.map((each) => each.imageId),
     ]);
     const repositories = own.flatMap(({ service }) => (isBuiltWithTag(service) ? repositoryOf(service.image) : []));
     return [
       // The agent's image shows the platform of the host.
-      ['find_images', host, 'initial', ...new Set([agentImageOf(own[0]!.host), ...references])],
-      ...(repositories.length > 0 ? [['list_built_images', host, ...new Set(repositories)] as const] : []),
+      ['find_images', host.name, 'initial', ...new Set([agentImageOf(host), ...references])],
+      ...(repositories.length > 0 ? [['list_built_images', host.name, ...new Set(repositories)] as const] : []),
     ];
   });
 }
