@@ -1,4 +1,6 @@
 // Ends containers of a real Docker daemon before and while the agent is down, and reads what its next process reports.
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RegistratorView, TimelineView } from '../../src/http/index.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
@@ -53,6 +55,9 @@ describe.skipIf(engineSkipReason({ own: true }))('a restarted agent', { timeout:
     await crash('before');
     await engine.docker('stop', 'stopped');
     await waitUntil('the first crash', async () => 'before' in (await faults()));
+    const stored = (): Promise<string> =>
+      readFile(join(agent.dataDir, 'deployed-containers.json'), 'utf8').catch(() => '');
+    await waitUntil('the stored stop', async () => (await stored()).includes('"ending":"stopped"'));
     await agent.kill();
 
     await crash('during');
