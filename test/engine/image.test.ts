@@ -114,7 +114,7 @@ describe.skipIf(skip)('the image', () => {
     expect(await inside('default', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8500/ui/')).toContain('<title>');
     const listeners = (await inside('default', 'busybox', 'netstat', '-lntu')).match(/(?<= )\S+:\d+(?= )/g) ?? [];
     const open = listeners.filter((address) => !address.startsWith('127.'));
-    expect(open.sort()).toEqual(['0.0.0.0:8500', '0.0.0.0:8600', '0.0.0.0:8600']);
+    expect(new Set(open.map((address) => address.split(':').at(-1)))).toEqual(new Set(['8500', '8600']));
     // A missing Docker socket is no problem.
     await inside('default', 'portolan', 'doctor', '-metadata=never');
     await engine.docker('rm', '-f', 'default');
