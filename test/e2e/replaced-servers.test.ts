@@ -16,7 +16,7 @@ test(
     const joining = { config: { ...config, retry_join: [`127.0.0.1:${kept.ports.serf_lan}`] } };
     const others = [await TestAgent.create(joining), await TestAgent.create(joining)];
     const all = [kept, ...others];
-    onTestFinished(async () => void (await Promise.all(all.map((server) => server.close()))));
+    for (const server of all) onTestFinished(() => server.close());
     const doctor = () => portolan(kept, 'doctor', '-metadata=never').result();
     const report = async (): Promise<string> => (await doctor()).stdout;
     await Promise.all(all.map((server) => server.start()));
