@@ -43,7 +43,7 @@ is_empty_volume() {
 # Describes the data of Compose applications on a host, with one line for each mount or volume.
 application_data() {
   local label=com.docker.compose.project containers mounts='' volumes project volume listed
-  # These bind mounts only give access to the host. src/base/lib/containers/data-mounts.ts has the same list.
+  # These bind mounts only give access to the host. src/base/model/containers/data-mounts.ts has the same list.
   local host_interface='^/(dev|proc|sys|run|var/run)(/|$)|^/etc/(localtime|timezone)$|[.]sock$'
   local format='{{range .Mounts}}{{if .RW}}{{index $.Config.Labels "'$label'"}} {{$.Name}} {{.Type}} {{or .Name .Source}}
 {{end}}{{end}}'

@@ -4,12 +4,13 @@
  */
 import type { RegistratorConfig } from '../base/config/index.ts';
 import type { ContainerLogs, LogLevel, ResponseMemory } from '../base/interfaces/index.ts';
-import type { DeployedContainer, Indexed, ListeningSockets, ProbeRecord } from '../base/lib/index.ts';
+import type { Indexed, ListeningSockets, ProbeRecord } from '../base/lib/index.ts';
 import type {
   AgentProblem,
   CheckDefinition,
   CheckStatus,
   ContainerExit,
+  DeployedContainer,
   HealthCheck,
   Member,
   NodeService,
@@ -17,8 +18,8 @@ import type {
   ServiceDefinition,
   TimelineEvent,
   UserEvent,
-  WriteRequest,
   VirtualAddress,
+  WriteRequest,
 } from '../base/model/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator } from '../host/registrator/index.ts';
 import type { Authorizer } from '../cluster/server/index.ts';

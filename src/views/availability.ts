@@ -1,7 +1,6 @@
 /** Decides whether a service as a whole is available. The web UI, `top` and `ps` all show this result. */
 import { nameSubject } from '../base/interfaces/index.ts';
-import { mayBelongTo } from '../base/lib/index.ts';
-import type { AgentProblem, CheckServiceNode, VirtualAddress } from '../base/model/index.ts';
+import { type AgentProblem, type CheckServiceNode, mayBelongTo, type VirtualAddress } from '../base/model/index.ts';
 import { isHealthy, type State } from './health-states.ts';
 import { healthOf, unusedLabel } from './instance-health.ts';
 

@@ -1,6 +1,5 @@
 /** Adds what an agent reports about its checks to their records, so that all views show the same state and cause. */
-import { withOwnResult } from '../base/lib/index.ts';
-import type { DetailedCheck, HealthCheck, ReportedCheck } from '../base/model/index.ts';
+import { type DetailedCheck, type HealthCheck, type ReportedCheck, withOwnResult } from '../base/model/index.ts';
 
 interface CheckReport {
   readonly node: string;

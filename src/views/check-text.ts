@@ -1,6 +1,5 @@
 /** Describes a health check in a few words. */
 import {
-  awaitsResult,
   findTimeoutNote,
   httpBodyIn,
   httpRequestIn,
@@ -10,7 +9,14 @@ import {
   shortenMiddle,
   splitHttpOutput,
 } from '../base/lib/index.ts';
-import { checkTypeName, type DetailedCheck, type HealthCheck, reportsStart, runsCommand } from '../base/model/index.ts';
+import {
+  awaitsResult,
+  checkTypeName,
+  type DetailedCheck,
+  type HealthCheck,
+  reportsStart,
+  runsCommand,
+} from '../base/model/index.ts';
 import { findCauseLine, listMessages } from './cause-line.ts';
 
 /** The maximum length of a command's line in a list, and of the output in a finding, in characters. */

@@ -1,5 +1,5 @@
 /** Tells the user how programs connect to a registered service, on an agent with virtual addresses. */
-import { parseContainerPort, readServiceMeta } from '../base/lib/index.ts';
+import { parseContainerPort, readServiceMeta } from '../base/model/index.ts';
 import type { HostRow } from './host-rows.ts';
 import type { QueryTarget } from './query-snippets.ts';
 import { virtualNameOf } from './virtual-address-text.ts';

@@ -1,6 +1,5 @@
 /** Shows the progress of a deployment in ECS, from the metadata of a service's instances. */
-import { ecsMetaKeys } from '../base/lib/index.ts';
-import type { CheckServiceNode, NodeService } from '../base/model/index.ts';
+import { type CheckServiceNode, ecsMetaKeys, type NodeService } from '../base/model/index.ts';
 import { formatList } from './format.ts';
 import { groupBy } from './group-by.ts';
 import { healthOf, isDiscoverable } from './instance-health.ts';

@@ -1,6 +1,5 @@
 /** Formats a host's timeline events as text. */
-import { portWaitNamed } from '../base/lib/index.ts';
-import { isCheckEvent, isFailedExit, type TimelineEvent } from '../base/model/index.ts';
+import { isCheckEvent, isFailedExit, portWaitNamed, type TimelineEvent } from '../base/model/index.ts';
 import { faultLabelOf } from './findings/deployed-findings.ts';
 import { isHarmlessPortWait } from './port-waits.ts';
 

@@ -1,6 +1,5 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
-import { isDowngraded } from '../base/lib/index.ts';
-import { type HealthCheck, reportsStart } from '../base/model/index.ts';
+import { type HealthCheck, isDowngraded, reportsStart } from '../base/model/index.ts';
 import { groupBy } from './group-by.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 

@@ -3,16 +3,17 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
-import { type DeployedContainer, withOwnResult } from '../base/lib/index.ts';
-import type {
-  ContainerExit,
-  DetailedCheck,
-  HasSuccessor,
-  HealthCheck,
-  HostReport,
-  NodeInfo,
-  NodeService,
-  StatusEvent,
+import {
+  type ContainerExit,
+  type DeployedContainer,
+  type DetailedCheck,
+  type HasSuccessor,
+  type HealthCheck,
+  type HostReport,
+  type NodeInfo,
+  type NodeService,
+  type StatusEvent,
+  withOwnResult,
 } from '../base/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';

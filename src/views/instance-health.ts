@@ -1,5 +1,4 @@
 /** Derives the displayed health of an instance from its checks. */
-import { portWaitOf } from '../base/lib/index.ts';
 import {
   type DetailedCheck,
   followsPortWait,
@@ -7,6 +6,7 @@ import {
   isStarting,
   nodeMaintenanceIn,
   portWaitIn,
+  portWaitOf,
   serviceMaintenanceIn,
   withoutUnusedPorts,
 } from '../base/model/index.ts';

@@ -1,5 +1,5 @@
 /** Interprets the critical check that keeps a service out of DNS until its port listens. */
-import { portWaitNamed, type PortWaitState } from '../base/lib/index.ts';
+import { portWaitNamed, type PortWaitState } from '../base/model/index.ts';
 
 /** Returns the state of the wait that an alias check quotes. An event of the timeline has only the check's output. */
 export const aliasedPortWaitOf = (output = ''): PortWaitState | undefined =>

@@ -1,6 +1,5 @@
 /** Says who may call a private port, for `ps`, `doctor` and the web UI. */
-import { readServiceMeta } from '../base/lib/index.ts';
-import type { NodeService } from '../base/model/index.ts';
+import { type NodeService, readServiceMeta } from '../base/model/index.ts';
 import { formatFullList } from './format.ts';
 
 interface PrivatePortText {

@@ -1,6 +1,6 @@
 /** Writes the output of Docker and of the agent that deploy/workstation/application.sh reports to the planner. */
 import { randomUUID } from 'node:crypto';
-import { type ContainerVerdict, drainReason } from '../../src/base/lib/index.ts';
+import { type ContainerVerdict, drainReason } from '../../src/base/model/index.ts';
 
 export interface SampleContainer {
   id?: string;

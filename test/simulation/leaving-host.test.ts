@@ -1,7 +1,7 @@
 // Restarts an agent that has left the cluster. It must keep its local state, and the catalog must never have a service
 // of a container that is gone, or a drained service without its maintenance check.
 import { describe, expect, test } from 'vitest';
-import { drainReason } from '../../src/base/lib/index.ts';
+import { drainReason } from '../../src/base/model/index.ts';
 import { RestartingHost } from './support/restarting-host.ts';
 
 /** The time in which the agent registers a container that Docker reports, in ms. */

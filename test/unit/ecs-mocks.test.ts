@@ -1,7 +1,7 @@
 // Compares the mocks of ECS with the recordings of the real ECS agent in test/fixtures/ecs.
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ContainerInspect } from '../../src/base/interfaces/index.ts';
-import { belongsToEcsTask } from '../../src/base/lib/index.ts';
+import { belongsToEcsTask } from '../../src/base/model/index.ts';
 import { snapshotOf } from '../../src/host/environment/ecs/docker-api-conversion.ts';
 import { createRequestOf } from '../helpers/mocks/ecs-task-container.ts';
 import { definedNameOf, metadataDirectoryOf, taskMetadataOf } from '../helpers/mocks/ecs-documents.ts';

@@ -1,8 +1,7 @@
 /** Creates the component that assigns cluster ports. */
 import { ClusterPorts } from '../../host/cluster-ports/index.ts';
 import type { Config } from '../../base/config/index.ts';
-import { readServiceMeta } from '../../base/lib/index.ts';
-import type { ClusterPortAccess } from '../../base/model/index.ts';
+import { type ClusterPortAccess, readServiceMeta } from '../../base/model/index.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { AgentContext } from './context.ts';
 

@@ -1,15 +1,15 @@
 /** Connects the ledger to the engine's events, the clock, the data directory and the timeline. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, EngineEvent, FileStore, Logger, Timer } from '../../base/interfaces/index.ts';
 import {
-  ChangeIndex,
-  deployedNameOf,
-  type Indexed,
+  type Clock,
+  type EngineEvent,
+  type FileStore,
   isProbeContainerName,
-  nsPerMs,
-  StateFile,
-} from '../../base/lib/index.ts';
-import type { ContainerExit, NodeService } from '../../base/model/index.ts';
+  type Logger,
+  type Timer,
+} from '../../base/interfaces/index.ts';
+import { ChangeIndex, type Indexed, nsPerMs, StateFile } from '../../base/lib/index.ts';
+import { type ContainerExit, deployedNameOf, type NodeService } from '../../base/model/index.ts';
 import {
   decodeStoredRuns,
   type Inspection,

@@ -1,15 +1,16 @@
 /** Gives each container of this host its verdict, and keeps the state of the deployed ones for the report and the metrics. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
+import { ChangeIndex, type Indexed } from '../../base/lib/index.ts';
 import {
-  ChangeIndex,
+  type ContainerFailure,
   type ContainerVerdict,
   type DeployedContainer,
-  type Indexed,
+  type DetailedCheck,
+  failuresIn,
   isBroken,
   isDeliberate,
-} from '../../base/lib/index.ts';
-import { type ContainerFailure, type DetailedCheck, failuresIn } from '../../base/model/index.ts';
+} from '../../base/model/index.ts';
 import { assess, PassHistory, settlingMs } from '../../host/containers/index.ts';
 import { type ContainerExplanation, isStateCheckId } from '../../host/registrator/index.ts';
 import type { ContainerRecorder } from './container-recorder.ts';

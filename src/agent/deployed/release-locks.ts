@@ -1,7 +1,7 @@
 /** Tells from the locks of `portolan deploy` which projects are being deployed. */
 import type { Clock } from '../../base/interfaces/index.ts';
-import { deploymentLockKind, deploymentLockName, withTimeout } from '../../base/lib/index.ts';
-import type { NamedCaller } from '../../base/model/index.ts';
+import { withTimeout } from '../../base/lib/index.ts';
+import { deploymentLockKind, deploymentLockName, type NamedCaller } from '../../base/model/index.ts';
 
 /** The time limit for reading the locks, in ms. It is short, because `ps` must stay useful while the servers are down. */
 const readTimeoutMs = 1_000;

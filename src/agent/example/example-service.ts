@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { loadConfig } from '../../base/config/index.ts';
 import type { Logger } from '../../base/interfaces/index.ts';
-import { exampleMetaKey, hostPort } from '../../base/lib/index.ts';
-import type { ServiceDefinition } from '../../base/model/index.ts';
+import { hostPort } from '../../base/lib/index.ts';
+import { exampleMetaKey, type ServiceDefinition } from '../../base/model/index.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { Registry } from '../local/registry.ts';
 import { exampleHost, ExampleServer } from './example-server.ts';

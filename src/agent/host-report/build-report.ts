@@ -1,10 +1,11 @@
 /** Builds the report of this host from what its own HTTP API shows, within the size limit. */
 import { encodeShape } from '../../base/codec/index.ts';
 import { EngineError } from '../../base/interfaces/index.ts';
-import { type DeployedContainer, redactUrl, redactUrls } from '../../base/lib/index.ts';
+import { redactUrl, redactUrls } from '../../base/lib/index.ts';
 import {
   type AgentProblem,
   type ContainerExit,
+  type DeployedContainer,
   type HostReport,
   hostReportBytesMax,
   isNotableCheck,

@@ -3,8 +3,7 @@
  * is expensive for an engine that has thousands of stopped ones, so it is reused. The containers that the registrator
  * tracks are always current.
  */
-import { type Clock, EngineError } from '../../base/interfaces/index.ts';
-import { isProbeContainerName } from '../../base/lib/index.ts';
+import { type Clock, EngineError, isProbeContainerName } from '../../base/interfaces/index.ts';
 import type { ContainerExplanation, Registrator } from '../../host/registrator/index.ts';
 
 /** How long a list is reused, in ms. A container that has never run, or was removed after its stop, is this late. */

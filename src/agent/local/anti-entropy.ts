@@ -7,14 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../base/codec/index.ts';
 import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../base/interfaces/index.ts';
-import {
-  backoffMs,
-  forEachSliced,
-  pacer,
-  readinessMessages,
-  readServiceMeta,
-  runSliced,
-} from '../../base/lib/index.ts';
+import { backoffMs, forEachSliced, pacer, readinessMessages, runSliced } from '../../base/lib/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -28,6 +21,7 @@ import {
   nodeMaintenanceCheckId,
   type NodeService,
   noKnownServers,
+  readServiceMeta,
   serfHealthCheckId,
   type Unindexed,
   unknownCheck,

@@ -4,8 +4,7 @@
  * A decision changes only when anti-entropy asks for an update, between two requests for the service. A response
  * therefore never marks a check as synced whose listed status has changed since the request.
  */
-import { downgrade } from '../../base/lib/index.ts';
-import type { HealthCheck } from '../../base/model/index.ts';
+import { downgrade, type HealthCheck } from '../../base/model/index.ts';
 import { isExcludedByContainerState } from '../../host/registrator/index.ts';
 import type { LocalState } from './local-state.ts';
 

@@ -3,16 +3,17 @@
  * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ChangeIndex, type Indexed, portWaitOf } from '../../base/lib/index.ts';
+import { ChangeIndex, type Indexed } from '../../base/lib/index.ts';
 import type { Clock, Random, Timer } from '../../base/interfaces/index.ts';
-import type {
-  CheckDefinition,
-  CheckDetails,
-  DetailedCheck,
-  HealthCheck,
-  NodeService,
-  ReportedCheck,
-  ResultDetails,
+import {
+  type CheckDefinition,
+  type CheckDetails,
+  type DetailedCheck,
+  type HealthCheck,
+  type NodeService,
+  portWaitOf,
+  type ReportedCheck,
+  type ResultDetails,
 } from '../../base/model/index.ts';
 import { OrderedMap } from '../../cluster/state/index.ts';
 import { CaseInsensitiveIds } from './case-insensitive-ids.ts';

@@ -1,6 +1,11 @@
 /** Decides which checks publish only the agent's own words, and tells the readers of the catalog where the rest is. */
-import { readServiceMeta } from '../../base/lib/index.ts';
-import { type CheckDefinition, checkTypeOf, type HealthCheck, type NodeService } from '../../base/model/index.ts';
+import {
+  type CheckDefinition,
+  checkTypeOf,
+  type HealthCheck,
+  type NodeService,
+  readServiceMeta,
+} from '../../base/model/index.ts';
 import { managedCheckId } from '../../host/registrator/index.ts';
 import type { Origin } from './local-state.ts';
 

@@ -16,14 +16,16 @@
  */
 import type { HostModel } from '../../host/host-model/index.ts';
 import type { Clock, ContainerInspect, FileStore, Logger } from '../../base/interfaces/index.ts';
-import { fieldsOf, readServiceMeta, StateFile, waitAtMost, withCaveat } from '../../base/lib/index.ts';
+import { fieldsOf, StateFile, waitAtMost } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
   emptyCheckDefinition,
   type HealthCheck,
+  readServiceMeta,
   restoredCheckPrefix,
   serfHealthCheckId,
   type ServiceDefinition,
+  withCaveat,
 } from '../../base/model/index.ts';
 import {
   hasReusableHostPort,

@@ -2,8 +2,7 @@
  * Looks for evidence that an engine's containers run on the agent's kernel, so that they end when it reboots. A Unix
  * socket is no evidence, because it can be forwarded from another host or from a virtual machine.
  */
-import type { ContainerInspect } from '../../base/interfaces/index.ts';
-import { defaultCgroupsOf } from '../../base/lib/index.ts';
+import { type ContainerInspect, defaultCgroupsOf } from '../../base/interfaces/index.ts';
 
 export interface KernelFiles {
   /** Returns undefined if the file cannot be read. */

@@ -3,8 +3,9 @@
  * of containers, and the local state those of services, checks and maintenance mode. The timeline is kept only in memory.
  */
 import type { Clock } from '../../base/interfaces/index.ts';
-import { awaitsResult, ChangeIndex } from '../../base/lib/index.ts';
+import { ChangeIndex } from '../../base/lib/index.ts';
 import {
+  awaitsResult,
   checkTypeName,
   type DetailedCheck,
   maintenanceOf,

@@ -3,8 +3,13 @@
  * The local state is the source of truth for this node. A container that stops or fails its check therefore disappears
  * from lookups, even without a sync.
  */
-import { withOwnResult } from '../../base/lib/index.ts';
-import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../base/model/index.ts';
+import {
+  type CheckServiceNode,
+  type HealthCheck,
+  type Node,
+  type RaftIndex,
+  withOwnResult,
+} from '../../base/model/index.ts';
 import type { Authorizer } from '../../cluster/server/index.ts';
 import { sameService } from '../local/catalog-comparison.ts';
 import type { LocalService, LocalState } from '../local/local-state.ts';

@@ -24,3 +24,5 @@ export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';
 export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
 export { type EcsAgent, ecsTaskEndpoint, type EcsTaskIdentity, type TaskAddress } from './ecs-agent.ts';
 export type * from './container-ports.ts';
+export { isProbeContainerName, probeContainerName } from './probe-containers.ts';
+export { defaultCgroupsOf } from './default-cgroups.ts';

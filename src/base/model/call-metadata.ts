@@ -1,6 +1,6 @@
 /** The metadata with which a host tells the other hosts how its containers are called by name. */
 
-export { callMetaKeys } from '../lib/index.ts';
+export { callMetaKeys } from './containers/service-meta.ts';
 
 /** Who may connect to an unpublished port: the datacenter's members, or also the networks that its host allows. */
 export type ClusterPortAccess = 'members' | 'networks';

@@ -2,7 +2,8 @@
  * Summarizes each service and node for datacenter-wide lists. The UI fetches such a list again after each change, and
  * with ten thousand services the full records would be a hundred times as large as the summaries.
  */
-import { ShardedSet, withOwnResult } from '../lib/index.ts';
+import { ShardedSet } from '../lib/index.ts';
+import { withOwnResult } from './containers/downgraded-checks.ts';
 import { memberMetaKeys } from './call-metadata.ts';
 import { type CheckServiceNode, consulServiceId, type HealthCheck, type NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query-options.ts';

@@ -1,13 +1,9 @@
 /** Tells what the checks of an instance mean: maintenance mode, a start, an unused port or a failure. */
-import {
-  awaitsResult,
-  isDefaultMaintenanceReason,
-  isDowngraded,
-  parseDrainReason,
-  portWaitOf,
-  type PortWaitState,
-  splitMaintenanceNotes,
-} from '../lib/index.ts';
+import { isDefaultMaintenanceReason } from '../lib/index.ts';
+import { awaitsResult } from './containers/check-caveats.ts';
+import { isDowngraded } from './containers/downgraded-checks.ts';
+import { parseDrainReason, splitMaintenanceNotes } from './containers/drain-reason.ts';
+import { portWaitOf, type PortWaitState } from './containers/port-wait.ts';
 import type { HealthCheck } from './catalog.ts';
 import type { DetailedCheck } from './check-details.ts';
 

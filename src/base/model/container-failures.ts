@@ -1,11 +1,6 @@
 /** Decides which containers of a host are failing. The metrics and every command and page take them from here. */
-import {
-  areDifferentWorkloads,
-  type DeployedFault,
-  deployedNameOf,
-  isBroken,
-  isSameComposeService,
-} from '../lib/index.ts';
+import { areDifferentWorkloads, isSameComposeService } from './containers/workloads.ts';
+import { type DeployedFault, deployedNameOf, isBroken } from './containers/deployed-container.ts';
 import { type ContainerExit, hasForeignCheckFault, type HostReport, type ReportedContainer } from './host-report.ts';
 import { isFailedExit } from './timeline.ts';
 

@@ -1,7 +1,6 @@
 /** Lists the containers of several hosts, for `ps -cluster` and for a name that the local host does not have. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { mayBelongTo } from '../../base/lib/index.ts';
-import type { ReportedContainer } from '../../base/model/index.ts';
+import { mayBelongTo, type ReportedContainer } from '../../base/model/index.ts';
 import { type Host, type Line, ownReport, type RenderOptions } from '../host-view/index.ts';
 import { clusterJson, clusterPage, isClusterPassing, namePage } from './cluster-page.ts';
 import { fetchCluster, fetchName, type NamedCluster, withRegistrationDetails } from './fetch-cluster.ts';

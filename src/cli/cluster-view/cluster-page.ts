@@ -1,6 +1,5 @@
 /** Renders the output of `ps` for several hosts. The functions are pure. */
-import { belongsToEcsTask } from '../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../base/model/index.ts';
+import { belongsToEcsTask, type ReceivedHostReport } from '../../base/model/index.ts';
 import {
   absenceFindings,
   count,

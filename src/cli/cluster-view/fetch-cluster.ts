@@ -1,11 +1,14 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
 import type { AgentClient, ClientQuery } from '../../api-client/index.ts';
 import { parseGoJson } from '../../base/codec/index.ts';
-import { baseNameOf, mayBelongTo, messageOf, readServiceMeta } from '../../base/lib/index.ts';
+import { messageOf } from '../../base/lib/index.ts';
 import {
+  baseNameOf,
   type CheckServiceNode,
   type HostReportsView,
+  mayBelongTo,
   type NodeInfo,
+  readServiceMeta,
   type ReceivedHostReport,
   reportAbout,
 } from '../../base/model/index.ts';

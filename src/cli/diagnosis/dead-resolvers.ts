@@ -2,7 +2,8 @@
 import { parseRoutes } from '../../host/environment/index.ts';
 import { defaultBridges } from '../../host/host-model/index.ts';
 import type { DockerEngine, NetworkInspect } from '../../base/interfaces/index.ts';
-import { belongsToEcsTask, cidrContains, ecsAdvice, inNetwork, ipFamily, parseIp } from '../../base/lib/index.ts';
+import { cidrContains, inNetwork, ipFamily, parseIp } from '../../base/lib/index.ts';
+import { belongsToEcsTask, ecsAdvice } from '../../base/model/index.ts';
 import { type Finding, formatList } from '../../views/index.ts';
 import { dnsPort } from './probe/call-probe.ts';
 import type { ProbeSystem } from './probe/system.ts';

@@ -1,7 +1,6 @@
 /** Examines the names of this host's services for instances of other images, on all hosts. */
 import type { AgentClient } from '../../api-client/index.ts';
-import { baseNameOf } from '../../base/lib/index.ts';
-import type { NodeService } from '../../base/model/index.ts';
+import { baseNameOf, type NodeService } from '../../base/model/index.ts';
 import { calledNamesOf, type Finding, findingsOf } from '../../views/index.ts';
 import { fetchName } from '../cluster-view/index.ts';
 

@@ -1,6 +1,5 @@
 /** Finds the containers of a Compose service by its name, for `ps NAME` and `doctor NAME`. */
-import { deployedNameOf } from '../../base/lib/index.ts';
-import type { ReportedContainer } from '../../base/model/index.ts';
+import { deployedNameOf, type ReportedContainer } from '../../base/model/index.ts';
 
 /** Compose gives this suffix to the containers of `docker compose run`, which have the labels of their service. */
 const oneOffSuffix = /[-_]run[-_][\da-f]{12}$/;

@@ -2,7 +2,7 @@
  * Renders the table of `ps` and `top`, with containers left of a vertical divider and their services right of it. The
  * functions are pure.
  */
-import { readServiceMeta } from '../../base/lib/index.ts';
+import { readServiceMeta } from '../../base/model/index.ts';
 import {
   describeStopped,
   type HostRow,

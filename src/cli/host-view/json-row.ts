@@ -1,5 +1,5 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/lib/index.ts';
+import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/model/index.ts';
 import {
   bySeverity,
   faultLabelOf,

@@ -1,5 +1,5 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
-import { readServiceMeta } from '../../base/lib/index.ts';
+import { readServiceMeta } from '../../base/model/index.ts';
 import { count, countMisconfigured, countStates, type HostRow, hostPort, summarizeHost } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';

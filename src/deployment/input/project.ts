@@ -1,6 +1,6 @@
 /** Reads the output of `docker compose config`, in which Compose has merged, interpolated and normalized the files. */
 import { parse } from 'yaml';
-import { isDataMount } from '../../base/lib/index.ts';
+import { isDataMount } from '../../base/model/index.ts';
 import { type Block, readBlock, type StatedRole } from './block.ts';
 import { withDataName } from './data-names.ts';
 import { linesOf, type Report, ReportError } from './report.ts';

@@ -1,6 +1,10 @@
 /** The interface between DNS and virtual addresses, which make `NAME.virtual.consul` one stable address. */
-import { withOwnResult } from '../../base/lib/index.ts';
-import { type CheckServiceNode, restoredCheckPrefix, serfHealthCheckId } from '../../base/model/index.ts';
+import {
+  type CheckServiceNode,
+  restoredCheckPrefix,
+  serfHealthCheckId,
+  withOwnResult,
+} from '../../base/model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { recordType } from '../wire/message.ts';
 import { nodeAddress, serviceAddress, servicePort } from './address-translation.ts';

@@ -2,7 +2,7 @@
  * Tracks which containers are paused, from the check with which the registrator reports a container's state. That check
  * keeps the services critical, so their other checks can wait and keep the status from before the pause.
  */
-import { stateNoteKindOf } from '../../base/lib/index.ts';
+import { stateNoteKindOf } from '../../base/model/index.ts';
 
 type PauseListener = (change: 'paused' | 'resumed') => void;
 

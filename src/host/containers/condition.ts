@@ -3,13 +3,11 @@ import {
   awaitsResult,
   type ContainerVerdict,
   type DeployedFault,
-  isDeliberate,
-  portWaitOf,
-} from '../../base/lib/index.ts';
-import {
   type DetailedCheck,
   hasFailed,
+  isDeliberate,
   isStarting,
+  portWaitOf,
   serviceMaintenanceIn,
   withoutUnusedPorts,
 } from '../../base/model/index.ts';

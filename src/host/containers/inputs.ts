@@ -1,5 +1,5 @@
 /** What the ledger learns about containers. IDs are short. */
-import type { Workload } from '../../base/lib/index.ts';
+import type { Workload } from '../../base/model/index.ts';
 import type { RunFacts } from './runs.ts';
 
 export interface Identity {

@@ -2,8 +2,15 @@
  * Records how the runs of each container have ended. It takes the engine's events, and inspections for the events that were
  * missed, and returns the changes for the timeline. It has no clock and does no I/O.
  */
-import { areDifferentWorkloads, type ContainerVerdict, memoryKillsMs } from '../../base/lib/index.ts';
-import { type ContainerExit, type ExitCause, isFailedExit, type TimelineEvent } from '../../base/model/index.ts';
+import {
+  areDifferentWorkloads,
+  type ContainerExit,
+  type ContainerVerdict,
+  type ExitCause,
+  isFailedExit,
+  memoryKillsMs,
+  type TimelineEvent,
+} from '../../base/model/index.ts';
 import type { Identity, Inspection, LedgerEvent } from './inputs.ts';
 import { alertEndMs, alertFailuresMin, countCrashes, emptySeries, loopOf, type Series, withFailure } from './loops.ts';
 import { causeOfExit, type EndedRun, type Ending, inferEnding, type Instant, isFailedStart } from './runs.ts';

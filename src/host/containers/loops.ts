@@ -2,8 +2,7 @@
  * Defines the restart loop that raises an alert, for the verdicts and the timeline. A faster loop also takes the container out
  * of traffic (`fast-loop.ts`). A program that crashes every minute therefore gets traffic, but is reported.
  */
-import { areDifferentWorkloads, type Workload } from '../../base/lib/index.ts';
-import type { TimelineEvent } from '../../base/model/index.ts';
+import { areDifferentWorkloads, type TimelineEvent, type Workload } from '../../base/model/index.ts';
 import type { Instant } from './runs.ts';
 
 /** The number of failed runs that raise an alert, and the time within which they count, in ms. */

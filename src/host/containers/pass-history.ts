@@ -1,6 +1,11 @@
 /** Remembers which containers have ever passed, so that a repeated deployment does not accept one that it has rejected. */
-import { type ContainerVerdict, portWaitOf } from '../../base/lib/index.ts';
-import { type HealthCheck, maintenanceOf, withoutUnusedPorts } from '../../base/model/index.ts';
+import {
+  type ContainerVerdict,
+  type HealthCheck,
+  maintenanceOf,
+  portWaitOf,
+  withoutUnusedPorts,
+} from '../../base/model/index.ts';
 import type { Inspection } from './inputs.ts';
 import { stableRunMs } from './runs.ts';
 

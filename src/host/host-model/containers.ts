@@ -11,7 +11,8 @@ import {
   type DockerEngine,
   isUnknownContainer,
 } from '../../base/interfaces/index.ts';
-import { BoundedMap, isCreatedByCompose, waitAtMost } from '../../base/lib/index.ts';
+import { BoundedMap, waitAtMost } from '../../base/lib/index.ts';
+import { isCreatedByCompose } from '../../base/model/index.ts';
 
 /** The timeout of one request of a search, in ms. No query waits longer. */
 const requestTimeoutMs = 3500;

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
-import type { Clock, ContainerInspect, ProcessState } from '../../base/interfaces/index.ts';
-import { BoundedMap, defaultCgroupsOf } from '../../base/lib/index.ts';
+import { type Clock, type ContainerInspect, defaultCgroupsOf, type ProcessState } from '../../base/interfaces/index.ts';
+import { BoundedMap } from '../../base/lib/index.ts';
 
 /** The number of IDs and names whose process is kept. The oldest entries are evicted first. */
 const entriesMax = 8_192;

@@ -1,5 +1,5 @@
 /** The row of one container of an application. `portolan app ps` fills it from Docker, and the web UI from the hosts' reports. */
-import type { DeployedContainer } from '../../base/lib/index.ts';
+import type { DeployedContainer } from '../../base/model/index.ts';
 import { count } from '../format.ts';
 
 /** This is also the JSON of `app ps`. */

@@ -1,6 +1,10 @@
 /** Groups the deployed containers of all hosts by their service. The functions are pure. */
-import { type DeployedContainer, deployedNameOf, isDeliberate } from '../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../base/model/index.ts';
+import {
+  type DeployedContainer,
+  deployedNameOf,
+  isDeliberate,
+  type ReceivedHostReport,
+} from '../../base/model/index.ts';
 import { faultLabelOf } from '../findings/deployed-findings.ts';
 import { groupBy } from '../group-by.ts';
 import type { State } from '../health-states.ts';

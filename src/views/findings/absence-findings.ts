@@ -2,8 +2,16 @@
  * Explains why a name has no instance although nothing has failed: its container was stopped, is ignored or has another
  * service name. None of these states is a problem until a user asks about the name.
  */
-import { belongsToEcsTask, type ContainerVerdict, isBroken, mayBelongTo, commandLine } from '../../base/lib/index.ts';
-import type { ContainerExit, ReceivedHostReport, ReportedContainer } from '../../base/model/index.ts';
+import { commandLine } from '../../base/lib/index.ts';
+import {
+  belongsToEcsTask,
+  type ContainerExit,
+  type ContainerVerdict,
+  isBroken,
+  mayBelongTo,
+  type ReceivedHostReport,
+  type ReportedContainer,
+} from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { notRegisteredFinding, startErrorFinding } from './container-findings.ts';
 import { faultLabelOf } from './deployed-findings.ts';

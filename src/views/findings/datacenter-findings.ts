@@ -1,6 +1,10 @@
 /** Selects the findings of an overview. Unlike the diagnosis of one name, it omits unused ports and what a release causes. */
-import { type DeployedContainer, deployedNameOf, readServiceMeta } from '../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../base/model/index.ts';
+import {
+  type DeployedContainer,
+  deployedNameOf,
+  readServiceMeta,
+  type ReceivedHostReport,
+} from '../../base/model/index.ts';
 import { deployedServicesOf } from '../applications/deployed-services.ts';
 import { formatList } from '../format.ts';
 import { groupBy } from '../group-by.ts';

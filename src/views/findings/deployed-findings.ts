@@ -1,12 +1,12 @@
 /** Explains why a container of a deployed application does not do its work. */
+import { commandLine } from '../../base/lib/index.ts';
 import {
+  type ContainerExit,
   type DeployedContainer,
   type DeployedFault,
   deployedNameOf,
   isDeliberate,
-  commandLine,
-} from '../../base/lib/index.ts';
-import type { ContainerExit } from '../../base/model/index.ts';
+} from '../../base/model/index.ts';
 import { ago, type ContainerFinding, describeLastExit, factsOfLastExit, subjectOf } from './finding.ts';
 import { earlyExitGuess, logsCommand, logStep, type Remedy, startStep } from './remedy.ts';
 

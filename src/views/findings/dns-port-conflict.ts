@@ -1,6 +1,5 @@
 /** Recognizes a container that could not start because port 53 was in use, which container DNS can cause. */
-import { belongsToEcsTask } from '../../base/lib/index.ts';
-import type { ReportedContainer } from '../../base/model/index.ts';
+import { belongsToEcsTask, type ReportedContainer } from '../../base/model/index.ts';
 
 /** Matches the wildcard address and Docker's default bridge in the errors of Docker and Podman. */
 const conflict = / (?:0\.0\.0\.0|172\.17\.0\.1)?:53[:/].*address already in use/;

@@ -1,6 +1,5 @@
 /** Words the parts of findings that differ for the containers of ECS tasks. */
-import { belongsToEcsTask, ecsAdvice } from '../../base/lib/index.ts';
-import type { ContainerExit, ReportedContainer } from '../../base/model/index.ts';
+import { belongsToEcsTask, type ContainerExit, ecsAdvice, type ReportedContainer } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { logStep, type Remedy, startStep } from './remedy.ts';
 

@@ -1,6 +1,5 @@
 /** Finds the running containers in which the kernel has killed a process for lack of memory. */
-import { belongsToEcsTask, ecsAdvice, memoryKillsMs } from '../../base/lib/index.ts';
-import type { ReportedContainer } from '../../base/model/index.ts';
+import { belongsToEcsTask, ecsAdvice, memoryKillsMs, type ReportedContainer } from '../../base/model/index.ts';
 import { count } from '../format.ts';
 import { ago, type ContainerFinding, subjectOf } from './finding.ts';
 

@@ -1,6 +1,5 @@
 /** Finds the names that cover both a service such as `site` and a port of another image's container, such as `site-80`. */
-import { belongsTo, readServiceMeta } from '../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../base/model/index.ts';
+import { belongsTo, readServiceMeta, type ReceivedHostReport } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { groupBy } from '../group-by.ts';
 import type { Finding } from './finding.ts';

@@ -1,6 +1,6 @@
 /** The nodes and instances of the growing catalog. They have the fields that the registrator gives a container. */
 import { randomUUID } from 'node:crypto';
-import { callMetaKeys, ownershipMetaKeys } from '../../../src/base/lib/index.ts';
+import { callMetaKeys, ownershipMetaKeys } from '../../../src/base/model/index.ts';
 
 export const servicesPerNode = 5;
 export const instancesPerService = 4;

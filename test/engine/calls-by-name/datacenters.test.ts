@@ -1,8 +1,7 @@
 /** Tests who reaches the cluster port of a published port, during an upgrade from the last release and afterwards. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readServiceMeta } from '../../../src/base/lib/index.ts';
-import type { CheckServiceNode } from '../../../src/base/model/index.ts';
+import { type CheckServiceNode, readServiceMeta } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
 import { earlierCheckout, previousVersion } from '../../helpers/releases.ts';

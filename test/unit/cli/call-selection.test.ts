@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { callMetaKeys } from '../../../src/base/lib/index.ts';
+import { callMetaKeys } from '../../../src/base/model/index.ts';
 import { fakeAgent } from '../../helpers/components/cli.ts';
 import { seedsOf } from '../../helpers/settings.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';

@@ -2,8 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { drainReason } from '../../../src/base/lib/index.ts';
-import { callMetaKeys, memberStatus, reportAbout } from '../../../src/base/model/index.ts';
+import { callMetaKeys, drainReason, memberStatus, reportAbout } from '../../../src/base/model/index.ts';
 import { fakeAgent, type FakeResponse, type Outcome } from '../../helpers/components/cli.ts';
 
 const healthStartingNote = 'the container is starting, and its HEALTHCHECK has not passed yet';

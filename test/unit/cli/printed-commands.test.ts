@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { drainReason } from '../../../src/base/lib/index.ts';
+import { drainReason } from '../../../src/base/model/index.ts';
 import { findFailingServices } from '../../../src/cli/diagnosis/index.ts';
 import { listContainerRules } from '../../../src/cli/diagnosis/steps/progress-findings.ts';
 import { containerPage, glyphsFor, hostOf, hostPage, type Line, toAnsi } from '../../../src/cli/host-view/index.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentConnectionError } from '../../../src/api-client/index.ts';
-import { drainReason } from '../../../src/base/lib/index.ts';
+import { drainReason } from '../../../src/base/model/index.ts';
 import { formatQueryError, hostOf, ownReport } from '../../../src/cli/host-view/index.ts';
 import {
   sampleResponses,

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { isDataMount } from '../../../src/base/lib/index.ts';
+import { isDataMount } from '../../../src/base/model/index.ts';
 import { FakeHosts } from './fake-hosts.ts';
 
 const host = '10.0.0.14';

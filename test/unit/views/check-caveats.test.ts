@@ -1,7 +1,6 @@
 // What the views say about a check that passes without evidence from its service.
 import { expect, test } from 'vitest';
-import { withCaveat } from '../../../src/base/lib/index.ts';
-import type { DetailedCheck, NodeService } from '../../../src/base/model/index.ts';
+import { type DetailedCheck, type NodeService, withCaveat } from '../../../src/base/model/index.ts';
 import { formatTime } from '../../../src/views/format.ts';
 import { findingsOf, hostView, type Instance, proxyNote, summarizeWarnings } from '../../../src/views/index.ts';
 

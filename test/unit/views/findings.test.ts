@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { stateNotePrefixes } from '../../../src/base/lib/index.ts';
-import type { ReceivedHostReport } from '../../../src/base/model/index.ts';
+import { type ReceivedHostReport, stateNotePrefixes } from '../../../src/base/model/index.ts';
 import {
   absenceFindings,
   exitFindings,

@@ -1,7 +1,6 @@
 // Tests how the first page combines the catalog with the deployed containers of the hosts.
 import { expect, test } from 'vitest';
-import type { DeployedContainer } from '../../../src/base/lib/index.ts';
-import type { ReceivedHostReport } from '../../../src/base/model/index.ts';
+import type { DeployedContainer, ReceivedHostReport } from '../../../src/base/model/index.ts';
 import {
   failingChecks,
   failingContainersIn,

@@ -1,7 +1,6 @@
 // Tests how the lists of services and nodes show instances that wait for their ports.
 import { expect, test } from 'vitest';
-import { portWaitCheckId, portWaitNames } from '../../../src/base/lib/index.ts';
-import type { HealthCheck } from '../../../src/base/model/index.ts';
+import { type HealthCheck, portWaitCheckId, portWaitNames } from '../../../src/base/model/index.ts';
 import { failingChecks, nodeRows, serviceRows } from '../../../src/views/index.ts';
 
 const output = 'nothing in the container listens on port 81';

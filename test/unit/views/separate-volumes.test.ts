@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import type { EngineMount } from '../../../src/base/lib/index.ts';
-import type { CheckServiceNode } from '../../../src/base/model/index.ts';
+import type { CheckServiceNode, EngineMount } from '../../../src/base/model/index.ts';
 import { mapContainer, settingsOf } from '../../../src/host/registrator/index.ts';
 import { separateVolumeFindings } from '../../../src/views/index.ts';
 import { inspectOf, optionsOf } from '../../helpers/components/registrator.ts';

@@ -1,6 +1,7 @@
 /** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
 import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
-import type { ContainerVerdict, DeployedContainer, DeployedFault } from '../../lib/index.ts';
+import type { ContainerVerdict } from '../containers/container-verdict.ts';
+import type { DeployedContainer, DeployedFault } from '../containers/deployed-container.ts';
 import type { CheckCaveat, ReportedCheck } from '../check-details.ts';
 import type {
   ContainerExit,

@@ -1,5 +1,6 @@
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
-import { deploymentLockKind, deploymentLockName, messageOf } from '../../../base/lib/index.ts';
+import { messageOf } from '../../../base/lib/index.ts';
+import { deploymentLockKind, deploymentLockName } from '../../../base/model/index.ts';
 import { CliError, command } from '../../command.ts';
 import { printable } from '../../host-view/index.ts';
 import { clientFlags } from '../../shared-flags.ts';

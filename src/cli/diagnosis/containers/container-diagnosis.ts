@@ -3,7 +3,7 @@
  * followed. Any other container is judged by its state alone, and no connection is made.
  */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { isBroken } from '../../../base/lib/index.ts';
+import { isBroken } from '../../../base/model/index.ts';
 import { type DeploymentFacts, deploymentFactsOf } from '../../../host/registrator/index.ts';
 import { criticalFirst, faultFinding } from '../../../views/index.ts';
 import type { Host } from '../../host-view/index.ts';

@@ -1,7 +1,11 @@
 /** Finds the containers that a user means by a name from `docker ps` or from a Compose file. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { mayBelongTo, readServiceMeta } from '../../../base/lib/index.ts';
-import type { ReceivedHostReport, ReportedContainer } from '../../../base/model/index.ts';
+import {
+  mayBelongTo,
+  readServiceMeta,
+  type ReceivedHostReport,
+  type ReportedContainer,
+} from '../../../base/model/index.ts';
 import { fetchName, listServiceNames } from '../../cluster-view/index.ts';
 import { type Host, ownReport, replicasOf } from '../../host-view/index.ts';
 

@@ -1,7 +1,6 @@
 /** Follows the calls to the services of the containers that the user has named. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { baseNameOf } from '../../../base/lib/index.ts';
-import { serviceNameDnsProblem } from '../../../base/model/index.ts';
+import { baseNameOf, serviceNameDnsProblem } from '../../../base/model/index.ts';
 import { formatList } from '../../../views/index.ts';
 import type { Host } from '../../host-view/index.ts';
 import { type CallDiagnosis, diagnoseCall } from '../call-diagnosis.ts';

@@ -3,7 +3,8 @@
  * its own SYN to a private port as it does for a call by name, if the agent has resolved a name of the instance.
  */
 import { randomInt } from 'node:crypto';
-import { inNetwork, ipFamily, probeSourcePorts } from '../../../base/lib/index.ts';
+import { inNetwork, ipFamily } from '../../../base/lib/index.ts';
+import { probeSourcePorts } from '../../../base/model/index.ts';
 import type { Attempt, Endpoint, ProbeSystem } from './system.ts';
 
 const portCount = probeSourcePorts.last - probeSourcePorts.first + 1;

@@ -1,6 +1,6 @@
 /** Reports how the caller's own calls may differ from the test. */
-import { commandLine, ecsAdvice } from '../../../base/lib/index.ts';
-import { everydayTokens } from '../../../base/model/index.ts';
+import { commandLine } from '../../../base/lib/index.ts';
+import { ecsAdvice, everydayTokens } from '../../../base/model/index.ts';
 import { asSentence, formatList, logsCommand } from '../../../views/index.ts';
 import { coversHost, listProxyExceptions, valuesOf } from '../proxy-variables.ts';
 import { isNotHttp, protocolOf } from '../trace/called-name.ts';

@@ -1,5 +1,5 @@
 /** Explains a connection that fails, by the kind of its target. */
-import { ecsAdvice } from '../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../base/model/index.ts';
 import { formatList, isNodeDown } from '../../../views/index.ts';
 import { isConnected, isRejected } from '../probe/call-probe.ts';
 import type { Attempt } from '../probe/system.ts';

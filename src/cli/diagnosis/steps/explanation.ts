@@ -1,5 +1,5 @@
 /** The wording that the steps share. */
-import { belongsToEcsTask } from '../../../base/lib/index.ts';
+import { belongsToEcsTask } from '../../../base/model/index.ts';
 import { capitalize, type Finding } from '../../../views/index.ts';
 import type { Attempt, Connection } from '../probe/system.ts';
 import { endpointText } from '../trace/select-instances.ts';

@@ -1,5 +1,6 @@
 /** Explains a failed connection by what its target listens on. */
-import { hostPort, isLoopback, isUnspecified, parseContainerPort } from '../../../base/lib/index.ts';
+import { hostPort, isLoopback, isUnspecified } from '../../../base/lib/index.ts';
+import { parseContainerPort } from '../../../base/model/index.ts';
 import { capitalize, count, formatDuration, formatList, logStep, type Remedy } from '../../../views/index.ts';
 import type { Target } from '../trace/targets.ts';
 import type { Attempt } from '../probe/system.ts';

@@ -1,7 +1,7 @@
 /** Explains a call that fails on its way: in the caller's network, in this host's rules or by an agent's problem. */
 import { datagramSubjectPrefix, nameSubject, problemKindOf } from '../../../base/interfaces/index.ts';
-import { cidrContains, ecsAdvice, inNetwork, parseCidr, parseIp } from '../../../base/lib/index.ts';
-import type { AgentProblem } from '../../../base/model/index.ts';
+import { cidrContains, inNetwork, parseCidr, parseIp } from '../../../base/lib/index.ts';
+import { type AgentProblem, ecsAdvice } from '../../../base/model/index.ts';
 import { parseRoutes } from '../../../host/environment/index.ts';
 import { formatList, problemFinding, revokedHostFinding, commandLine } from '../../../views/index.ts';
 import type { LocalContainer } from '../trace/callers.ts';

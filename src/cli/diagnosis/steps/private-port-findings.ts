@@ -1,6 +1,5 @@
 /** Explains a call to a private port that is denied or is not made by name. */
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import { count, formatFullList, formatList, privatePortText, virtualNameOf } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
 import {

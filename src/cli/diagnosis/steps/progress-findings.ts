@@ -1,6 +1,6 @@
 /** Says where a failed connection has ended, by the records of the hosts that it passes. */
 import type { ProbeRecord } from '../../../base/lib/index.ts';
-import { ecsAdvice } from '../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../base/model/index.ts';
 import { formatList, commandLine } from '../../../views/index.ts';
 import type { Attempt } from '../probe/system.ts';
 import type { TracedInstance } from '../trace/instance-connections.ts';

@@ -7,10 +7,9 @@ import {
   type ListeningSockets,
   messageOf,
   type ProbeRecord,
-  readServiceMeta,
   unreadSockets,
 } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import type { Attempt, ProbeSystem } from '../probe/system.ts';
 
 /** The time limit of a question to an agent, in ms. It exceeds that of the agent's query. */

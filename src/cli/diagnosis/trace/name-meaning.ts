@@ -1,6 +1,5 @@
 /** Decides whether a name such as `db` is a service, or the short name of a Compose project's service. */
-import { mayBelongTo, readServiceMeta } from '../../../base/lib/index.ts';
-import type { VirtualAddress } from '../../../base/model/index.ts';
+import { mayBelongTo, readServiceMeta, type VirtualAddress } from '../../../base/model/index.ts';
 import type { NamedCluster } from '../../cluster-view/index.ts';
 
 export interface NameMeaning {

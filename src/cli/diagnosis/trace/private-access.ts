@@ -1,6 +1,6 @@
 /** Compares a caller's networks with those of private ports. */
 import { allowsNeighbors } from '../../../host/host-model/index.ts';
-import { hostNetwork, readServiceMeta } from '../../../base/lib/index.ts';
+import { hostNetwork, readServiceMeta } from '../../../base/model/index.ts';
 import type { LocalContainer } from './callers.ts';
 import type { SelectedInstance } from './select-instances.ts';
 

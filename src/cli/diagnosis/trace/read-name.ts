@@ -1,7 +1,13 @@
 /** Reads what the local agent and the catalog know about a name. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { baseNameOf, ipFamily, mayBelongTo, messageOf } from '../../../base/lib/index.ts';
-import { reportOfContainers, type VirtualAddress, type VirtualAddressesView } from '../../../base/model/index.ts';
+import { ipFamily, messageOf } from '../../../base/lib/index.ts';
+import {
+  baseNameOf,
+  mayBelongTo,
+  reportOfContainers,
+  type VirtualAddress,
+  type VirtualAddressesView,
+} from '../../../base/model/index.ts';
 import { containerOfInstance } from '../../../views/index.ts';
 import { fetchName, type NamedCluster } from '../../cluster-view/index.ts';
 import { type Host, orMissing, ownReport } from '../../host-view/index.ts';

@@ -1,14 +1,13 @@
 /** Selects the instances that a call may reach, by the rules of the kernel's table. */
+import { hostPort, splitServerAddress } from '../../../base/lib/index.ts';
 import {
   belongsTo,
-  hostPort,
   portRulesOf,
   readServiceMeta,
   routeOf,
   routesByPort,
-  splitServerAddress,
-} from '../../../base/lib/index.ts';
-import type { VirtualAddress } from '../../../base/model/index.ts';
+  type VirtualAddress,
+} from '../../../base/model/index.ts';
 import { type DisplayedHealth, healthOf, type Instance, isDiscoverable } from '../../../views/index.ts';
 import type { Endpoint } from '../probe/system.ts';
 

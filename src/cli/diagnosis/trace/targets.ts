@@ -4,11 +4,10 @@ import {
   inRange,
   type ListeningSockets,
   parseSocketTables,
-  readServiceMeta,
   socketTablePaths,
   unreadSockets,
 } from '../../../base/lib/index.ts';
-import type { Member, NodeService } from '../../../base/model/index.ts';
+import { type Member, type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import { isConnected, isRejected } from '../probe/call-probe.ts';
 import type { Attempt, ProbeSystem } from '../probe/system.ts';
 import type { LocalContainer } from './callers.ts';

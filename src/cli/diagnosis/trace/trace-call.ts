@@ -1,7 +1,7 @@
 /** Observes a call: it connects to the name's instances from this host, and makes the call from a container. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { baseNameOf, inNetwork, ipFamily, type ProbeRecord, readServiceMeta } from '../../../base/lib/index.ts';
-import { type Member, memberMetaKeys, type Node } from '../../../base/model/index.ts';
+import { inNetwork, ipFamily, type ProbeRecord } from '../../../base/lib/index.ts';
+import { baseNameOf, type Member, memberMetaKeys, type Node, readServiceMeta } from '../../../base/model/index.ts';
 import { type Finding, isNodeDown } from '../../../views/index.ts';
 import type { Host } from '../../host-view/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';

@@ -1,8 +1,7 @@
 /** The steps of `portolan drain` for a set of containers on one agent. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { drainReason, obsoleteDrainIn, splitMaintenanceNotes } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { drainReason, type NodeService, obsoleteDrainIn, splitMaintenanceNotes } from '../../../base/model/index.ts';
 import { catalogInstanceOf, reportsInferredState } from '../../../host/registrator/index.ts';
 import { count, portWaitIn } from '../../../views/index.ts';
 import { attempt, CliError } from '../../command.ts';

@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
 import { type Clock, sleep } from '../../../base/interfaces/index.ts';
-import { isBroken, messageOf, withTimeout } from '../../../base/lib/index.ts';
+import { messageOf, withTimeout } from '../../../base/lib/index.ts';
+import { isBroken } from '../../../base/model/index.ts';
 import type { Condition, Tolerance } from '../../../deployment/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import type { RegistratorView } from '../../../http/index.ts';

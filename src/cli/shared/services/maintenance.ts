@@ -1,8 +1,7 @@
 /** Reads and changes the maintenance mode of the local agent's services, for `drain` and `maint`. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import { encodeGoJson } from '../../../base/codec/index.ts';
-import { splitMaintenanceNotes } from '../../../base/lib/index.ts';
-import { type HealthCheck, serviceMaintenanceCheckPrefix } from '../../../base/model/index.ts';
+import { type HealthCheck, serviceMaintenanceCheckPrefix, splitMaintenanceNotes } from '../../../base/model/index.ts';
 
 export type AgentChecks = Readonly<Record<string, HealthCheck>>;
 

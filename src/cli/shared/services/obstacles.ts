@@ -1,7 +1,6 @@
 /** Says why the catalog does not list a service or a container as passing. Each function returns undefined if it does. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { readServiceMeta, withOwnResult } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { type NodeService, readServiceMeta, withOwnResult } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
 import {
   awaitsResult,

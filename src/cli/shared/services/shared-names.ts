@@ -1,7 +1,7 @@
 /** Compares the Compose projects, ECS clusters, Traefik routers and volumes of this host's services with those of their instances on all hosts. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { ConcurrencyLimiter, ecsClusterOf, readServiceMeta } from '../../../base/lib/index.ts';
-import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
+import { ConcurrencyLimiter } from '../../../base/lib/index.ts';
+import { type CheckServiceNode, ecsClusterOf, type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import {
   calledNamesOf,
   type Finding,

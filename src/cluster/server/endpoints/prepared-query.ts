@@ -4,7 +4,7 @@
  */
 import { GoDurationError, parseGoDuration } from '../../../base/codec/index.ts';
 import { type Random, shuffled } from '../../../base/interfaces/index.ts';
-import { filterSliced, runSliced, withOwnResult } from '../../../base/lib/index.ts';
+import { filterSliced, runSliced } from '../../../base/lib/index.ts';
 import {
   CallError,
   hiddenQueryToken,
@@ -16,6 +16,7 @@ import {
   queryNotFound,
   type QuerySource,
   type ServiceQuery,
+  withOwnResult,
 } from '../../../base/model/index.ts';
 import { meshHealth, requireQuerySession, templateRegexpProblem, templateSizeProblem } from '../../state/index.ts';
 import { type EndpointDependencies, type Handlers, queryMeta, timed } from '../endpoint-context.ts';

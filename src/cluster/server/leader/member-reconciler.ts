@@ -4,8 +4,15 @@
  */
 import { type ConsulServer, clientRole, restoringTag } from '../../gossip/index.ts';
 import type { Clock, Logger } from '../../../base/interfaces/index.ts';
-import { filterSliced, pacer, readServiceMeta, runSliced } from '../../../base/lib/index.ts';
-import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../../base/model/index.ts';
+import { filterSliced, pacer, runSliced } from '../../../base/lib/index.ts';
+import {
+  consulServiceId,
+  type Member,
+  memberStatus,
+  type Node,
+  readServiceMeta,
+  serfHealthCheckId,
+} from '../../../base/model/index.ts';
 import { type Server as RaftServer, votersOf } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { FormerMembers } from '../cluster-interface.ts';

@@ -2,7 +2,7 @@
  * Compares what each container mounts now with what its successor will mount, by host and whole path. It reads only the
  * resulting mounts, so it also notices a mistake in the rules that have chosen them.
  */
-import { isDataMount } from '../../../base/lib/index.ts';
+import { isDataMount } from '../../../base/model/index.ts';
 import { overlap } from '../../input/data-names.ts';
 import type { Container, ContainerMount, Host } from '../../input/hosts.ts';
 import { unplannedContainersOn } from '../../input/lookups.ts';

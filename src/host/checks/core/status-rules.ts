@@ -1,6 +1,5 @@
 /** Decides which status and output a check has after each result, including a run that gives no evidence. */
-import { withCaveat } from '../../../base/lib/index.ts';
-import type { CheckStatus } from '../../../base/model/index.ts';
+import { type CheckStatus, withCaveat } from '../../../base/model/index.ts';
 import type { NoEvidence } from '../runner.ts';
 import { BlockedTime } from './blocked-time.ts';
 import type { CheckAction, CheckSettings, RunResult, StatusReport } from './messages.ts';

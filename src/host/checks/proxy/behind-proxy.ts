@@ -3,7 +3,8 @@
  * and closes it if nothing listens in the container. A UDP check cannot tell, so it only gets a caveat.
  */
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { waitAtMost, withCaveat } from '../../../base/lib/index.ts';
+import { waitAtMost } from '../../../base/lib/index.ts';
+import { withCaveat } from '../../../base/model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { type TcpOptions, tcpResult, tcpRunner } from '../runners/tcp.ts';
 import { type UdpOptions, udpRunner } from '../runners/udp.ts';

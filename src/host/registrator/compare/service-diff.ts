@@ -2,8 +2,7 @@
  * Lists the client-visible differences between a registered service and the service that this registrator would
  * register. Each difference includes its cause and the settings that preserve the current value.
  */
-import { ownershipMetaKeys, parseContainerPort } from '../../../base/lib/index.ts';
-import { type CheckDefinition, checkTypeOf } from '../../../base/model/index.ts';
+import { type CheckDefinition, checkTypeOf, ownershipMetaKeys, parseContainerPort } from '../../../base/model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { controlKeys, Variables, variablesOf } from '../labels/parse.ts';
 import { isContainerCheckId, managedCheckId } from '../mapping/checks/checks.ts';

@@ -4,7 +4,7 @@
  * reload.
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import { stateNotePrefixes } from '../../../base/model/index.ts';
 import { isStopSignal, signalMax, signalNumber, stopSignalOf } from '../../containers/index.ts';
 import { generalVariablesOf } from '../labels/parse.ts';
 import type { RegistratorOptions } from '../options/options.ts';

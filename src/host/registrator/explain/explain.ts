@@ -10,8 +10,8 @@ import {
   type ContainerSummary,
   EngineError,
 } from '../../../base/interfaces/index.ts';
-import { commandLine, baseNameOf, type ContainerVerdict, ecsAdvice, runSliced } from '../../../base/lib/index.ts';
-import type { NoteTopics } from '../../../base/model/index.ts';
+import { commandLine, runSliced } from '../../../base/lib/index.ts';
+import { baseNameOf, type ContainerVerdict, ecsAdvice, type NoteTopics } from '../../../base/model/index.ts';
 import { endedRunOf, isCompletedBatch, type ReportedState, type RunFacts } from '../../containers/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';

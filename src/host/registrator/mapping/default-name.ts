@@ -1,7 +1,6 @@
 /** Chooses the name of a service that no label names, from the sources that `name_from` selects. */
 import { createHash } from 'node:crypto';
-import { isCreatedByCompose } from '../../../base/lib/index.ts';
-import { dnsLabelBytesMax, imageNameOf, serviceNameDnsProblem } from '../../../base/model/index.ts';
+import { dnsLabelBytesMax, imageNameOf, isCreatedByCompose, serviceNameDnsProblem } from '../../../base/model/index.ts';
 import {
   composeLabels,
   type ContainerFacts,

@@ -2,8 +2,7 @@
  * Builds service metadata within Consul's limits. Consul rejects the whole registration if one pair is invalid. This
  * module corrects or drops the pair and adds a note, so the service is still registered.
  */
-import { ownershipMetaKeys } from '../../../base/lib/index.ts';
-import { callMetaKeys } from '../../../base/model/index.ts';
+import { callMetaKeys, ownershipMetaKeys } from '../../../base/model/index.ts';
 
 /** Consul's limits on the key size and value size in bytes, and on the number of pairs per service. */
 const keyBytesMax = 128;

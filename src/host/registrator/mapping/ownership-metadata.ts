@@ -13,8 +13,7 @@
  * | `portolan-network`   | full id of the container whose network it uses; otherwise omitted   |
  */
 import { createHash } from 'node:crypto';
-import { ownershipMetaKeys } from '../../../base/lib/index.ts';
-import type { ServiceDefinition } from '../../../base/model/index.ts';
+import { ownershipMetaKeys, type ServiceDefinition } from '../../../base/model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 
 const sourceName = 'portolan';

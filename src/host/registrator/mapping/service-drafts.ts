@@ -2,7 +2,7 @@
  * Lists the services of one port and binding, and drafts each with the reasons for its name, ID, address and port. There
  * is a main service, one for each additional name, and aliases, whose health mirrors that of the main service.
  */
-import { optionalAliasSuffix } from '../../../base/lib/index.ts';
+import { optionalAliasSuffix } from '../../../base/model/index.ts';
 import { namesPerPortMax } from '../container/per-container-limits.ts';
 import { detected, type ValueOrigin } from '../container/value-origin.ts';
 import type { EffectiveVariables } from '../labels/parse.ts';

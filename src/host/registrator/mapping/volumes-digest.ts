@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { isDataMount } from '../../../base/lib/index.ts';
+import { isDataMount } from '../../../base/model/index.ts';
 import { isInEcsTask } from '../container/container-facts.ts';
 
 /** The number of hex digits. They only need to tell the containers of one service on one host apart. */

@@ -4,7 +4,7 @@
  */
 import { formatGoDurationMs } from '../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
-import { stateNotePrefixes } from '../../../base/lib/index.ts';
+import { stateNotePrefixes } from '../../../base/model/index.ts';
 import { FastLoop, type ReportedState, signalOfExit, stableRunMs } from '../../containers/index.ts';
 import { containerName, isRunning } from '../container/container-facts.ts';
 import type { RegistratorOptions } from '../options/options.ts';

@@ -1,6 +1,7 @@
 /** Applies a container's mapping to the backend. It decides which container may write each service ID. */
 import type { Clock, Logger } from '../../../base/interfaces/index.ts';
-import { messageOf, pacer, parseContainerPort, readServiceMeta } from '../../../base/lib/index.ts';
+import { messageOf, pacer } from '../../../base/lib/index.ts';
+import { parseContainerPort, readServiceMeta } from '../../../base/model/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { shortId } from '../container/container-facts.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';

@@ -4,7 +4,7 @@
  * end a server or make a database block the host. The container's next step overwrites what is written here.
  */
 import type { Clock, DockerEngine, Timer } from '../../../base/interfaces/index.ts';
-import { processEndedOutput, withCaveat } from '../../../base/lib/index.ts';
+import { processEndedOutput, withCaveat } from '../../../base/model/index.ts';
 import type { BackendWriter, CheckUpdate } from './backend-writer.ts';
 
 /** The pause between two looks at the containers, in ms. Each costs one read of `/proc` for each mirrored container. */

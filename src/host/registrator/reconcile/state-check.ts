@@ -5,8 +5,8 @@
  * A stop in progress and a restart loop are inferred from history, so they can be wrong. An operator clears them by
  * deregistering the check, which `portolan drain -undo` does. This works with every agent and needs no other route.
  */
-import { commandLine, portWaitCheckId } from '../../../base/lib/index.ts';
-import { type HealthCheck, type NodeService, restoredCheckPrefix } from '../../../base/model/index.ts';
+import { commandLine } from '../../../base/lib/index.ts';
+import { type HealthCheck, type NodeService, portWaitCheckId, restoredCheckPrefix } from '../../../base/model/index.ts';
 import type { CatalogInstance, RegisteredService } from '../backend-interface.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/definition/desired-service.ts';

@@ -1,6 +1,11 @@
 /** Recognizes the checks with which a container's state keeps a service out of DNS. */
-import { portWaitOf, readServiceMeta } from '../../../base/lib/index.ts';
-import { type HealthCheck, type NodeService, restoredCheckPrefix } from '../../../base/model/index.ts';
+import {
+  type HealthCheck,
+  type NodeService,
+  portWaitOf,
+  readServiceMeta,
+  restoredCheckPrefix,
+} from '../../../base/model/index.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import { isStateCheckId } from './state-check.ts';
 

@@ -1,8 +1,7 @@
 /** Reads the cluster ports and members from the table of an earlier process, if the saved state is damaged or lost. */
 import { unknownRun } from '../../host-model/index.ts';
 import type { ContainerPort } from '../../../base/interfaces/index.ts';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import { type Nft, parsePriority } from '../table/nft.ts';
 import type { SavedState } from './saved-state.ts';
 

@@ -4,8 +4,7 @@
  */
 import type { VirtualName } from '../../../dns/index.ts';
 import type { SocketAddress } from '../../../base/interfaces/index.ts';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import { type CheckServiceNode, serfHealthCheckId } from '../../../base/model/index.ts';
+import { type CheckServiceNode, readServiceMeta, serfHealthCheckId } from '../../../base/model/index.ts';
 import { hasReusableHostPort } from '../../registrator/index.ts';
 import { endpointText } from '../table/routes.ts';
 import type { Candidate, HostFacts } from './targets.ts';

@@ -4,7 +4,8 @@
  */
 import type { DnsOptions, VirtualName } from '../../../dns/index.ts';
 import type { ProblemReporter } from '../../../base/interfaces/index.ts';
-import { belongsTo, type Cidr, inNetwork, waitAtMost } from '../../../base/lib/index.ts';
+import { type Cidr, inNetwork, waitAtMost } from '../../../base/lib/index.ts';
+import { belongsTo } from '../../../base/model/index.ts';
 import type { CatalogListOptions } from '../catalog-list.ts';
 import type { CatalogReader } from '../catalog-reader.ts';
 import { cidrText } from '../ipv4.ts';

@@ -4,7 +4,7 @@
  */
 import type { VirtualName } from '../../../dns/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { baseNameOf } from '../../../base/lib/index.ts';
+import { baseNameOf } from '../../../base/model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';

@@ -1,5 +1,5 @@
 /** An index of service names, which tells without a catalog read which services a virtual name may cover. */
-import { baseNameOf } from '../../../base/lib/index.ts';
+import { baseNameOf } from '../../../base/model/index.ts';
 
 /** The number of ports of one name. The limit also applies to unrelated services that end with a number. */
 const portsMax = 64;

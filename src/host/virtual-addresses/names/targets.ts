@@ -1,18 +1,8 @@
 /** Decides for each instance where the kernel would connect to, or why it must not. */
 import type { InstanceEndpoint, VirtualName } from '../../../dns/index.ts';
 import type { SocketAddress } from '../../../base/interfaces/index.ts';
-import {
-  type Cidr,
-  cidrContains,
-  formatIp,
-  type IpNumber,
-  parseCidr,
-  parseIp,
-  type PortRule,
-  portRulesOf,
-  readServiceMeta,
-} from '../../../base/lib/index.ts';
-import type { CheckServiceNode } from '../../../base/model/index.ts';
+import { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from '../../../base/lib/index.ts';
+import { type CheckServiceNode, type PortRule, portRulesOf, readServiceMeta } from '../../../base/model/index.ts';
 import type { MemberAddresses } from '../host/member-addresses.ts';
 import type { LocalPath } from '../host/host-rules.ts';
 import { isPort } from '../ipv4.ts';

@@ -4,8 +4,12 @@
  */
 import { type DnsOptions, endpointsOf, type VirtualName } from '../../../dns/index.ts';
 import type { SocketAddress } from '../../../base/interfaces/index.ts';
-import { belongsTo } from '../../../base/lib/index.ts';
-import { type CheckServiceNode, nodeMaintenanceCheckId, type VirtualInstance } from '../../../base/model/index.ts';
+import {
+  belongsTo,
+  type CheckServiceNode,
+  nodeMaintenanceCheckId,
+  type VirtualInstance,
+} from '../../../base/model/index.ts';
 import { nameElements } from '../table/elements.ts';
 import type { InheritedRoutes } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';

@@ -1,7 +1,6 @@
 /** Gives this host's callers the tag for each name whose private instances share a network with them. */
 import type { HostSnapshot } from '../../host-model/index.ts';
-import { hostNetwork } from '../../../base/lib/index.ts';
-import { isInterfaceName } from '../../../base/model/index.ts';
+import { hostNetwork, isInterfaceName } from '../../../base/model/index.ts';
 import { type Element, keyOf, type NumberOf } from '../table/elements.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import type { PrivateAccess, Target } from '../table/routes.ts';

@@ -1,7 +1,7 @@
 /** Translates names, container ports and hosts into elements of the table's sets. */
 import type { ContainerPort, SocketAddress } from '../../../base/interfaces/index.ts';
-import { hostNetwork, invariant } from '../../../base/lib/index.ts';
-import { isInterfaceName } from '../../../base/model/index.ts';
+import { invariant } from '../../../base/lib/index.ts';
+import { hostNetwork, isInterfaceName } from '../../../base/model/index.ts';
 import type { Routes, Target } from './routes.ts';
 import type { SetName } from './ruleset.ts';
 import { slotsOf } from './slots.ts';

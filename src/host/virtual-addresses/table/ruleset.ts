@@ -9,7 +9,8 @@
  * verify_container recognizes a container by its hardware address, and before Docker 28 also by its bridge port. It misses
  * a container that stops before that port is found.
  */
-import { type ProbeEvent, probeEvents, probeSourcePorts } from '../../../base/lib/index.ts';
+import { type ProbeEvent, probeEvents } from '../../../base/lib/index.ts';
+import { probeSourcePorts } from '../../../base/model/index.ts';
 import { sentinelBytes } from './sentinel.ts';
 
 export const table = 'ip portolan';

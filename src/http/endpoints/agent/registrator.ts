@@ -4,8 +4,8 @@
  * sensitive.
  */
 import { EngineError } from '../../../base/interfaces/index.ts';
-import { type DeployedContainer, redactUrl } from '../../../base/lib/index.ts';
-import type { ContainerExit, ReportedCheck } from '../../../base/model/index.ts';
+import { redactUrl } from '../../../base/lib/index.ts';
+import type { ContainerExit, DeployedContainer, ReportedCheck } from '../../../base/model/index.ts';
 import type {
   ContainerExplanation,
   HostAddress,

@@ -1,7 +1,6 @@
 /** Links to the page of the example service, whose button makes its check fail. */
 import type { JSX } from 'preact';
-import { exampleMetaKey } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { exampleMetaKey, type NodeService } from '../../../base/model/index.ts';
 import { hostPort } from '../../../views/index.ts';
 
 export function ExampleLink({ services }: { readonly services: readonly NodeService[] }): JSX.Element | null {

@@ -1,7 +1,6 @@
 /** Accessors for a service instance in the catalog. */
 import { useMemo } from 'preact/hooks';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { CheckServiceNode, NodeService } from '../../../base/model/index.ts';
+import { type CheckServiceNode, type NodeService, readServiceMeta } from '../../../base/model/index.ts';
 import { withReportedChecks } from '../../../views/index.ts';
 import { useHostReports } from '../../data/host-reports.ts';
 import { useLive } from '../../data/live-query.ts';

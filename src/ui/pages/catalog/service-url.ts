@@ -2,8 +2,7 @@
  * Suggests the URL of a service. The catalog has no protocol field, so the scheme is inferred from the service's
  * checks, tags and port, and is omitted if they do not reveal it.
  */
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { CheckServiceNode } from '../../../base/model/index.ts';
+import { type CheckServiceNode, readServiceMeta } from '../../../base/model/index.ts';
 
 const schemesByPort: ReadonlyMap<number, string> = new Map([
   [80, 'http'],

@@ -3,8 +3,7 @@
  * sorts them.
  */
 import type { RegistratorView } from '../../../http/index.ts';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { NodeService, TimelineEvent } from '../../../base/model/index.ts';
+import { type NodeService, readServiceMeta, type TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import {
   bySeverity,

@@ -1,6 +1,5 @@
 /** Collects what is known about the last exit of a container. The function is pure. */
-import type { DeployedContainer } from '../../../base/lib/index.ts';
-import type { ContainerExit, ExitCause, TimelineEvent } from '../../../base/model/index.ts';
+import type { ContainerExit, DeployedContainer, ExitCause, TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 
 /** What a host knows about earlier runs. Another host's report has no events. */

@@ -1,6 +1,5 @@
 /** Selects the metadata that the page of an instance lists. */
-import { callMetaKeys, ownershipMetaKeys, readServiceMeta } from '../../../base/lib/index.ts';
-import type { NodeService } from '../../../base/model/index.ts';
+import { callMetaKeys, type NodeService, ownershipMetaKeys, readServiceMeta } from '../../../base/model/index.ts';
 
 /** The registrator's keys that the page shows in another form, or that mean nothing to a reader. */
 const omittedKeys = new Set<string>([

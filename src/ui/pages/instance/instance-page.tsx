@@ -1,8 +1,7 @@
 /** The page for one service instance on any node, with its checks, tags, metadata and maintenance controls. */
 import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { CheckServiceNode } from '../../../base/model/index.ts';
+import { type CheckServiceNode, readServiceMeta } from '../../../base/model/index.ts';
 import {
   containerOfInstance,
   count,

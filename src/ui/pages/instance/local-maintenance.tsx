@@ -4,12 +4,13 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { drainReason, splitMaintenanceNotes } from '../../../base/lib/index.ts';
 import {
   type CheckServiceNode,
+  drainReason,
   type HealthCheck,
   type NodeService,
   serviceMaintenanceCheckPrefix,
+  splitMaintenanceNotes,
 } from '../../../base/model/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { Denied } from '../../components/data-states.tsx';

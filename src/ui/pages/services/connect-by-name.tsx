@@ -1,7 +1,6 @@
 /** Shows the name at which programs connect to a service, if this agent has virtual addresses. */
 import type { JSX } from 'preact';
-import { readServiceMeta } from '../../../base/lib/index.ts';
-import type { CheckServiceNode, VirtualAddressesView } from '../../../base/model/index.ts';
+import { type CheckServiceNode, readServiceMeta, type VirtualAddressesView } from '../../../base/model/index.ts';
 import { describeVirtualAddress, virtualNameOf } from '../../../views/index.ts';
 import { CopyButton } from '../../components/copy-button.tsx';
 import { usePolled } from '../../data/live-query.ts';

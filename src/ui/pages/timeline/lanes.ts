@@ -1,11 +1,11 @@
 /** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
-import { portWaitNamed } from '../../../base/lib/index.ts';
-import type {
-  CheckDetails,
-  ContainerExit,
-  DetailedCheck,
-  HealthCheck,
-  TimelineEvent,
+import {
+  type CheckDetails,
+  type ContainerExit,
+  type DetailedCheck,
+  type HealthCheck,
+  portWaitNamed,
+  type TimelineEvent,
 } from '../../../base/model/index.ts';
 import {
   aliasedPortWaitOf,

@@ -1,8 +1,7 @@
 /** Runs one container that exits beside the registrator and the verdicts of a release, on a virtual clock. */
 import type { DeployedContainers } from '../../../../src/agent/deployed/deployed-containers.ts';
 import type { AgentClient } from '../../../../src/api-client/index.ts';
-import type { ContainerVerdict } from '../../../../src/base/lib/index.ts';
-import type { HealthCheck } from '../../../../src/base/model/index.ts';
+import type { ContainerVerdict, HealthCheck } from '../../../../src/base/model/index.ts';
 import type { CliDependencies, CliIo } from '../../../../src/cli/command.ts';
 import type { ContainerExplanation, Registrator } from '../../../../src/host/registrator/index.ts';
 import { recorderOptions } from '../../components/container-recorder.ts';

@@ -1,7 +1,13 @@
 // The server of the simulated host, with its leader's duties and ACLs. Gossip is replaced by a list of members.
 import { clientRole, consulServerTags, restoringTag } from '../../../../src/cluster/gossip/index.ts';
-import { portolanVersionTag, readServiceMeta } from '../../../../src/base/lib/index.ts';
-import { consulMemberProtocol, emptyPolicy, emptyToken, memberStatus } from '../../../../src/base/model/index.ts';
+import { portolanVersionTag } from '../../../../src/base/lib/index.ts';
+import {
+  consulMemberProtocol,
+  emptyPolicy,
+  emptyToken,
+  memberStatus,
+  readServiceMeta,
+} from '../../../../src/base/model/index.ts';
 import type { CallName, CallReply, CallRequest, Member, MemberStatus } from '../../../../src/base/model/index.ts';
 import type { HealthCheck, HostReport } from '../../../../src/base/model/index.ts';
 import { createServer, MemoryLog, type Server } from '../../../../src/cluster/server/index.ts';

@@ -1,6 +1,6 @@
 // Fabio gets no route to an instance that its container's state removes from DNS. The cases run the whole path on a virtual clock.
 import { describe, expect, test, vi } from 'vitest';
-import { isDowngraded, withOwnResult } from '../../../../src/base/lib/index.ts';
+import { isDowngraded, withOwnResult } from '../../../../src/base/model/index.ts';
 import { serviceObstacle } from '../../../../src/cli/shared/services/obstacles.ts';
 import type { RegistratorOptions } from '../../../../src/host/registrator/index.ts';
 import {

@@ -1,6 +1,7 @@
 // Tests the steps of `doctor NAME` on a simulated host. test/engine/diagnosis.test.ts makes real calls.
 import { describe, expect, test } from 'vitest';
-import { drainReason, type ProbeRecord, stateNotePrefixes } from '../../../../src/base/lib/index.ts';
+import type { ProbeRecord } from '../../../../src/base/lib/index.ts';
+import { drainReason, stateNotePrefixes } from '../../../../src/base/model/index.ts';
 import {
   clusterPort,
   container,

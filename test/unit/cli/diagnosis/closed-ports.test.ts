@@ -1,6 +1,6 @@
 // Asks `doctor NAME` about names whose instances wait for their ports.
 import { expect, test } from 'vitest';
-import { callMetaKeys, portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../src/base/lib/index.ts';
+import { callMetaKeys, portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../src/base/model/index.ts';
 import { diagnose, instance, reported } from './scene.ts';
 
 function waiting(name: string, port: number, state: PortWaitState) {

@@ -1,7 +1,7 @@
 // Tests `doctor NAME` for private ports on a simulated host.
 import { describe, expect, test } from 'vitest';
 import { dialMarked } from '../../../../src/cli/diagnosis/probe/call-probe.ts';
-import { probeSourcePorts } from '../../../../src/base/lib/index.ts';
+import { probeSourcePorts } from '../../../../src/base/model/index.ts';
 import {
   clusterPort,
   container,

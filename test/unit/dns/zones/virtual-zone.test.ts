@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { downgrade } from '../../../../src/base/lib/index.ts';
-import { restoredCheckPrefix } from '../../../../src/base/model/index.ts';
+import { downgrade, restoredCheckPrefix } from '../../../../src/base/model/index.ts';
 import { defaultDnsOptions, endpointsOf } from '../../../../src/dns/index.ts';
 import { FakeCatalog } from '../fake-catalog.ts';
 

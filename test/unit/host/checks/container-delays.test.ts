@@ -1,7 +1,7 @@
 // Neither a pause of a container nor a delay of its engine is a failure of its service.
 import { expect, test, vi } from 'vitest';
 import { type DockerEngine, EngineError, type ExecResult, sleep } from '../../../../src/base/interfaces/index.ts';
-import { stateNotePrefixes } from '../../../../src/base/lib/index.ts';
+import { stateNotePrefixes } from '../../../../src/base/model/index.ts';
 import { createChecks } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';

@@ -1,7 +1,6 @@
 // The checks of a container wait while the state check of any of its services reports a pause.
 import { expect, test } from 'vitest';
-import { stateNotePrefixes } from '../../../../src/base/lib/index.ts';
-import type { CheckStatus } from '../../../../src/base/model/index.ts';
+import { type CheckStatus, stateNotePrefixes } from '../../../../src/base/model/index.ts';
 import { intervalMs, simulateChecks } from './simulated-checks.ts';
 
 const { paused, stopping } = stateNotePrefixes;

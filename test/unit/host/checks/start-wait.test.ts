@@ -8,7 +8,7 @@ import {
   EngineError,
   type ExecResult,
 } from '../../../../src/base/interfaces/index.ts';
-import { stateNotePrefixes } from '../../../../src/base/lib/index.ts';
+import { stateNotePrefixes } from '../../../../src/base/model/index.ts';
 import { type Checks, createChecks } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';

@@ -1,6 +1,7 @@
 // Tests which names get an address, and which instances their connections go to.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { callMetaKeys, parseCidr } from '../../../../src/base/lib/index.ts';
+import { parseCidr } from '../../../../src/base/lib/index.ts';
+import { callMetaKeys } from '../../../../src/base/model/index.ts';
 import { containerMeta, SimulatedHost } from './simulated-host.ts';
 
 let host: SimulatedHost;

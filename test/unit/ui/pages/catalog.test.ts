@@ -1,7 +1,6 @@
 // Tests the logic that the service, instance and node pages share.
 import { expect, test } from 'vitest';
-import { drainReason } from '../../../../src/base/lib/index.ts';
-import type { HealthCheck, NodeService } from '../../../../src/base/model/index.ts';
+import { drainReason, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
 import { type HeldRow, holdOrder, removedRowsMax } from '../../../../src/ui/pages/catalog/stable-row-order.ts';
 import { serviceUrl } from '../../../../src/ui/pages/catalog/service-url.ts';
 import { healthOf, maintenanceOf } from '../../../../src/views/index.ts';

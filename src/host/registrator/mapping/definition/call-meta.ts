@@ -1,6 +1,5 @@
 /** Builds the metadata that tells other hosts how a service is called by name. */
-import { hostNetwork } from '../../../../base/lib/index.ts';
-import { callMetaKeys } from '../../../../base/model/index.ts';
+import { callMetaKeys, hostNetwork } from '../../../../base/model/index.ts';
 import { composeLabels, labelsOf } from '../../container/container-facts.ts';
 import { volumesDigest } from '../volumes-digest.ts';
 import { isDynamicAddress } from '../addresses/dynamic-address.ts';

@@ -1,5 +1,5 @@
 /** Builds the metadata that describes the ECS task of a service. None of it needs a running ECS agent. */
-import { ecsClusterName, ecsMetaKeys } from '../../../../base/lib/index.ts';
+import { ecsClusterName, ecsMetaKeys } from '../../../../base/model/index.ts';
 import { ecsLabels, isInEcsTask, labelsOf } from '../../container/container-facts.ts';
 import { namesByEcsFamily } from '../../options/options.ts';
 import type { ContainerContext } from './definition-inputs.ts';

@@ -2,7 +2,7 @@
  * Decides whether a host port may be given to another service once its container has stopped. An outdated registration
  * with such a port could reach that service, so the port gets a cluster port and is not trusted without its agent.
  */
-import { readServiceMeta } from '../../../../base/lib/index.ts';
+import { readServiceMeta } from '../../../../base/model/index.ts';
 import type { RegisteredService } from '../../backend-interface.ts';
 import { type ContainerFacts, ecsLabels, labelsOf } from '../../container/container-facts.ts';
 import type { ContainerContext } from './definition-inputs.ts';

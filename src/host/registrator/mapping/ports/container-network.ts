@@ -1,6 +1,7 @@
 /** Determines whose network namespace a container uses, whether it is usable, and which kind of network it is on. */
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
-import { commandLine, ecsAdvice } from '../../../../base/lib/index.ts';
+import { commandLine } from '../../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../../base/model/index.ts';
 import {
   type ContainerFacts,
   containerName,

@@ -1,5 +1,5 @@
 /** Turns the ports that the sources have found into the candidates for services. */
-import { ecsAdvice } from '../../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../../base/model/index.ts';
 import { isInEcsTask, networkModeOf } from '../../container/container-facts.ts';
 import { type ContainerPort, parsePortList, portMatcher, sortPorts } from '../../container/container-port.ts';
 import { portsMax } from '../../container/per-container-limits.ts';

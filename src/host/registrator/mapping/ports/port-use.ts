@@ -1,6 +1,7 @@
 /** Decides from a container's listeners and settings whether a closed port is a fault. It does no I/O. */
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
-import { type Listener, parseContainerPort } from '../../../../base/lib/index.ts';
+import type { Listener } from '../../../../base/lib/index.ts';
+import { parseContainerPort } from '../../../../base/model/index.ts';
 import { variablesOf } from '../../labels/parse.ts';
 import { workerLabel } from '../cluster-ports/derived-ports.ts';
 

@@ -3,7 +3,7 @@
  * and orchestrator.
  */
 import type { ContainerInspect } from '../../../../base/interfaces/index.ts';
-import { ecsAdvice } from '../../../../base/lib/index.ts';
+import { ecsAdvice } from '../../../../base/model/index.ts';
 import {
   composeLabels,
   type ContainerFacts,

@@ -3,8 +3,8 @@
  * then removed: a proxy such as Fabio routes to an instance if any one of its checks passes.
  */
 import type { Clock, ContainerInspect, DockerEngine } from '../../../../base/interfaces/index.ts';
-import { BoundedMap, portWaitCheckId, portWaitNamed, waitAtMost } from '../../../../base/lib/index.ts';
-import { restoredCheckPrefix } from '../../../../base/model/index.ts';
+import { BoundedMap, waitAtMost } from '../../../../base/lib/index.ts';
+import { portWaitCheckId, portWaitNamed, restoredCheckPrefix } from '../../../../base/model/index.ts';
 import type { RegisteredService } from '../../backend-interface.ts';
 import { type ContainerFacts, networkOwnerOf } from '../../container/container-facts.ts';
 import type { ListenerWatches } from '../../engine/listener-watch.ts';

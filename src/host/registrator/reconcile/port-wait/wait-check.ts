@@ -1,5 +1,10 @@
 /** Adds the critical check of the wait for a port to the services of a mapping. The functions are pure. */
-import { parseContainerPort, portWaitCheckId, portWaitNames, type PortWaitState } from '../../../../base/lib/index.ts';
+import {
+  parseContainerPort,
+  portWaitCheckId,
+  portWaitNames,
+  type PortWaitState,
+} from '../../../../base/model/index.ts';
 import { managedCheckTtlMs } from '../../mapping/checks/checks.ts';
 import { labelSetting } from '../../mapping/decisions.ts';
 import type { DesiredService } from '../../mapping/definition/desired-service.ts';

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
 import { ContainerDrain } from '../../../../../src/cli/shared/containers/container-drain.ts';
-import { drainReason, ownershipMetaKeys, portWaitCheckId } from '../../../../../src/base/lib/index.ts';
-import { serviceMaintenanceCheckPrefix } from '../../../../../src/base/model/index.ts';
+import {
+  drainReason,
+  ownershipMetaKeys,
+  portWaitCheckId,
+  serviceMaintenanceCheckPrefix,
+} from '../../../../../src/base/model/index.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
 /** Prepares the drain of a container with three services, on an agent that keeps the first reason of a maintenance. */

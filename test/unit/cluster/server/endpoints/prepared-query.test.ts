@@ -1,10 +1,10 @@
 // Tests the execution of prepared queries: result selection, ordering and failover.
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { downgrade } from '../../../../../src/base/lib/index.ts';
 import {
   CallError,
   type Coordinate,
+  downgrade,
   emptyToken,
   namePrefixMatch,
   type PreparedQuery,

@@ -1,6 +1,6 @@
 // Tests how variables and labels determine names, IDs, tags and metadata.
 import { describe, expect, test } from 'vitest';
-import { ownershipMetaKeys } from '../../../../../src/base/lib/index.ts';
+import { ownershipMetaKeys } from '../../../../../src/base/model/index.ts';
 import {
   ownershipOf,
   type RegistratorOptions,

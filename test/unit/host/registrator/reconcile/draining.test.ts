@@ -1,6 +1,6 @@
 // The rules by which an instance that is stopping or drained leaves DNS while another instance takes its traffic.
 import { describe, expect, test } from 'vitest';
-import { drainReason } from '../../../../../src/base/lib/index.ts';
+import { drainReason } from '../../../../../src/base/model/index.ts';
 import type { RegistratorOptions } from '../../../../../src/host/registrator/index.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 import { type AgentOnHost, agentOnHost } from '../../../../helpers/components/agent-on-host.ts';

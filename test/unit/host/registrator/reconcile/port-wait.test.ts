@@ -1,7 +1,7 @@
 // A TCP service without a network check enters DNS when its port listens. The cases run the whole path on a virtual clock.
 import { describe, expect, test } from 'vitest';
 import { sleep } from '../../../../../src/base/interfaces/index.ts';
-import { portWaitOf } from '../../../../../src/base/lib/index.ts';
+import { portWaitOf } from '../../../../../src/base/model/index.ts';
 import { type AgentOnHost, agentOnHost } from '../../../../helpers/components/agent-on-host.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 

@@ -1,7 +1,7 @@
 // Tests who may call the ports of a container that deploy/cluster.sh has created. test/engine/deployment/same-callers.test.ts
 // compares that with Docker.
 import { expect, test } from 'vitest';
-import { portRulesOf, readServiceMeta } from '../../../../../../src/base/lib/index.ts';
+import { portRulesOf, readServiceMeta } from '../../../../../../src/base/model/index.ts';
 import { mapContainer, settingsOf } from '../../../../../../src/host/registrator/index.ts';
 import { clusterPortNeedsOf } from '../../../../../../src/host/registrator/mapping/cluster-port-needs.ts';
 import {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { NetworkInspect } from '../../../../../../src/base/interfaces/index.ts';
-import { readServiceMeta } from '../../../../../../src/base/lib/index.ts';
+import { readServiceMeta } from '../../../../../../src/base/model/index.ts';
 import { mapContainer, settingsOf } from '../../../../../../src/host/registrator/index.ts';
 import { type ContainerSpec, inspectOf, optionsOf } from '../../../../../helpers/components/registrator.ts';
 

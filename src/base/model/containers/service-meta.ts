@@ -1,5 +1,5 @@
-/** The keys of a service's metadata, and their one reader. They are not in `model/`, because the web UI can import only its types. */
-import { portMax } from '../network/host-port.ts';
+/** The keys of a service's metadata, and their one reader. */
+import { portMax } from '../../lib/index.ts';
 import { hostNetwork } from './private-ports.ts';
 
 /** Keys in a service's metadata. An instance without them is called at its registered address and port. */
