@@ -12,6 +12,7 @@ import { readInterfaces, readMarking } from '../table/inheritance.ts';
 import type { KernelTable } from '../table/kernel-table.ts';
 import { endpointText } from '../table/routes.ts';
 import { BridgePorts, type BridgePortsOptions } from './bridge-ports.ts';
+import { DepartedMembers } from './departed-members.ts';
 import { DockerFilter, type DockerFilterOptions, type FilterState, openFilter } from './docker-filter.ts';
 import { emptyPart, type HostPart, hostPartOf, type PortPath } from './host-part.ts';
 import { checkForwarding, type HostProblemsOptions, reportNetworks, reportPorts } from './host-problems.ts';
@@ -303,11 +304,16 @@ export class HostRules {
   #followMembers(): Promise<void> {
     const { clock, datacenter } = this.#options;
     const list = new CatalogList(this.#options, this.#parts.catalog, 'members', datacenter);
+    const departed = new DepartedMembers(clock, this.#parts.signal, () => {
+      this.#setMembers(memberAddressesOf(departed.admitted));
+      this.#save();
+    });
     const first = new Promise<void>((resolve) => {
       list.follow(this.#parts.signal, () => {
         // The catalog of a new or restored cluster is empty until the leader has added the members.
         if (list.entries.size > 0) {
-          this.#setMembers(memberAddressesOf(list.entries.values()));
+          departed.update(list.entries);
+          this.#setMembers(memberAddressesOf(departed.admitted));
           this.#openPorts.closeSoon(this.#parts.signal);
         }
         this.#save();

@@ -232,6 +232,25 @@ describe('cluster ports', () => {
     expect(host.kernel.keys('members')).toEqual(['10.0.0.1']);
   });
 
+  test('a member stays admitted while its agent restarts, and is refused two minutes after it has left', async () => {
+    const leave = async (Node: string): Promise<void> => {
+      await host.single.call('Catalog.Deregister', { Node });
+      await host.settle();
+    };
+    await host.setLocal([web], [webPort]);
+    for (const [at, name] of ['stays', 'restarts', 'leaves'].entries()) await addNode(name, `10.0.0.${at + 1}`);
+    await leave('restarts');
+    await leave('leaves');
+    await host.clock.advance(100_000);
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1', '10.0.0.2', '10.0.0.3']);
+    await addNode('restarts', '10.0.0.2');
+    await leave('restarts');
+    await host.clock.advance(30_000);
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1', '10.0.0.2']);
+    await addNode('restarts', '10.0.0.2', { NodeMeta: { 'portolan-revoked': 'true' } });
+    expect(host.kernel.keys('members')).toEqual(['10.0.0.1']);
+  });
+
   test('a port that 0.10.0 has left open is closed only after the members are known', async () => {
     const key = `${ownAddress} . 56001`;
     await host.setLocal([web], [webPort]);
