@@ -479,6 +479,17 @@ describe('warnings and private ports', () => {
   ])('the private port of %s is explained, but is not a problem', async (name, text) => {
     expect(await ps(routes, [name])).toMatchObject({ exit: 0, stdout: expect.stringContaining(text) });
   });
+
+  test.each([
+    ['56001', 'publish it with -p 8080:443'],
+    ['8080', 'list it in SERVICE_CLUSTER_PORTS'],
+  ])('a service on port 8080 with the cluster port %s gets the advice "%s"', async (clusterPort, advice) => {
+    const Meta = { 'portolan-cluster-port': clusterPort, 'portolan-cluster-access': 'members' };
+    const own = [{ ID: 'host-1:new:80', Service: 'api', Port: 8080, Meta }];
+    const container = { name: 'new', services: [{ name: 'api' }], skipped: [exposed] };
+    const { stdout } = await ps(sampleRoutes([container], { own }), ['new']);
+    expect(stdout.replaceAll(/\s+/g, ' ')).toContain(advice);
+  });
 });
 
 test('without an agent at the default address, the error names the commands of a workstation', () => {
