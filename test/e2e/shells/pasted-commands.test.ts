@@ -48,7 +48,7 @@ const gnuOnlyCalls = [
 ];
 /** These calls are in instructions for a Linux host. */
 const linuxHostCalls: Readonly<Record<string, RegExp>> = {
-  'deploy/README.md': /^install /,
+  'deploy/README.md': /^(?:install|sed -i) /,
   'docs/guides/takeover.md': /^mv -T /,
   'docs/installation.md': /^stat -c /,
 };
