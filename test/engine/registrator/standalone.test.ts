@@ -311,6 +311,13 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     });
   });
 
+  test('a service with an HTTPS check and a host name in SERVICE_IP is registered', async () => {
+    const labels = ['--label=SERVICE_IP=shop.test', '--label=SERVICE_CHECK_HTTPS=/', '--label=SERVICE_ID=named'];
+    await engine!.run('--name=named', '--publish=8416:80', ...labels, 'acme/one');
+    registrator();
+    await waitForServices('named one shop.test:8416');
+  });
+
   test('an ID with special characters is registered and deregistered', async () => {
     const ID = 'a b/c?d#e%f:ü';
     await engine!.run('--name', 'odd', '-p', '8413:80', '-l', `SERVICE_ID=${ID}`, 'acme/one');

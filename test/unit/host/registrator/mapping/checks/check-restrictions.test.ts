@@ -181,10 +181,16 @@ test.each<[string, Record<string, string>, object, Setup?]>([
     { header: { Host: ['a'] }, tlsServerName: 'b' },
   ],
   [
-    'an agent that may be Consul',
+    'an agent of 0.10.0',
     { HTTPS: '/', TLS_SKIP_VERIFY: 'true' },
-    { header: { Host: ['shop.example'] }, tlsServerName: undefined },
+    { tlsServerName: 'shop.example' },
     { options: { wrapsCommands: true } },
+  ],
+  [
+    'an agent that rejects a server name',
+    { HTTPS: '/' },
+    { header: { Host: ['shop.example'] }, tlsServerName: undefined, tlsSkipVerify: true },
+    { options: { acceptsServerName: false } },
   ],
 ])('a check with %s asks its container for the registered host', (_title, options, expected, setup) => {
   const labels = Object.fromEntries(Object.entries(options).map(([key, value]) => [`SERVICE_CHECK_${key}`, value]));
