@@ -289,11 +289,9 @@ describe.skipIf(noEngine !== undefined)('a Compose file for Consul', { timeout: 
     // The second container finds a volume that has been used.
     for (const isFirst of [true, false]) {
       if (!isFirst) await compose('down');
-      await up({ a: { ...service, environment, mem_reservation: '64m', ...(isFirst && { mem_limit: '512m' }) } });
+      await up({ a: { ...service, environment, mem_limit: '512m' } });
       await putKey();
-      expect((await logOf('a')).match(/(?<=Node\.js starts with ).*/g)).toEqual([
-        '--max-old-space-size-percentage=95 1',
-      ]);
+      expect((await logOf('a')).match(/(?<=Node\.js starts with ).*/g)).toEqual(['--max-old-space-size=422 1']);
     }
   });
 

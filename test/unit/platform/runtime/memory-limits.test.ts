@@ -14,16 +14,6 @@ test.each([
 });
 
 test.each([
-  ['its own limit', 512, 512, undefined],
-  ['a small limit', 64, 64, undefined],
-  ['no limit', 24_000, 24_000, undefined],
-  ["a parent group's limit", 512, 24_000, '--max-old-space-size=422'],
-])("with the image's percentage and %s, the option is adapted only if necessary", (_, available, seen, option) => {
-  const invocation = { ...plain, execArgv: ['--max-old-space-size-percentage=95'] };
-  expect(adaptedHeapOption(invocation, available * mb, seen * mb * 0.95)).toBe(option);
-});
-
-test.each([
   ['a limit in NODE_OPTIONS', { env: { NODE_OPTIONS: '--no-warnings --max_old_space_size=100' } }],
   ['a limit on the command line', { execArgv: ['--max-old-space-size=100'] }],
   ['a limit in percent', { env: { NODE_OPTIONS: '--max-old-space-size-percentage=10' } }],
