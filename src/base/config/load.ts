@@ -19,6 +19,7 @@ import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
 import { ecsTaskDefaults, type EcsTaskNode } from './sources/ecs-task-defaults.ts';
 import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/file-parser.ts';
 import { redactValues } from './sources/hcl-env-redaction.ts';
+import { dropSingleServerRole, singleServerFile } from './sources/single-server-defaults.ts';
 import { SourceLocations } from './schema/source-locations.ts';
 import type { ConfigHost } from './validate.ts';
 
@@ -81,7 +82,10 @@ export function* loadConfigSliced({
     fromEnvironment.push(yield* parseConfigFileSliced({ ...fragment, isSecret: true }, 'hcl', origins, warn));
   }
   const redact = (message: string): string => redactValues(message, fromEnvironment);
-  const fromUser = mergeLayers([lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment], origins);
+  const layers = [lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment];
+  const singleServer = fromFiles[files.findIndex(({ path }) => path === singleServerFile)];
+  if (singleServer !== undefined) dropSingleServerRole(singleServer, layers, secret !== undefined);
+  const fromUser = mergeLayers(layers, origins);
   const withRepeats = mergeLayers([...(secret ? agentSettingsOf(secret) : []), deleteEmptySettings(fromUser)], origins);
   yield;
   const { settings: given, repeats } = yield* mergeRepeatedIdsSliced(withRepeats, origins);
