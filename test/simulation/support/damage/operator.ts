@@ -121,7 +121,7 @@ export class Operator {
     },
     {
       name: 'recover with peers.json',
-      pattern: /permanently lost, recover with raft\/peers\.json/,
+      pattern: /permanently lost, (?:recover with raft\/peers\.json|continue with the remaining data)/,
       applies: (host) => this.#hosts.leader === undefined && this.#isMajorityLost(host),
       follow: () => this.#recoverWithPeersFile(),
     },
@@ -137,7 +137,10 @@ export class Operator {
       applies: (_, text) => text.includes('The last transfer failed'),
       follow: ({ machine }) => void machine.process!.node.transferLeadership().catch(() => undefined),
     },
-    { name: 'wait', pattern: /[Cc]heck (?:retry_join and )?the problems that|Run "portolan doctor" on the leader/ },
+    {
+      name: 'wait',
+      pattern: /[Cc]heck (?:retry_join and )?the problems that|[Rr]un "portolan doctor" on the (?:leader|others)/,
+    },
     { name: 'wait', pattern: /Check that the server is running|Fix the disk problem that the other server reports/ },
     {
       name: 'wait',
