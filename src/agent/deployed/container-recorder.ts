@@ -38,6 +38,10 @@ import {
 const inspectionsMax = 20;
 /** The delay before new services are stored, in ms. */
 const storeDelayMs = 200;
+/** From this number of containers, the events of a burst share one pass over the ledger, which takes milliseconds. */
+const batchedContainersMin = 100;
+/** How long such a pass is delayed, in ms. */
+const batchMs = 200;
 
 interface RecorderOptions {
   readonly clock: Clock;
@@ -64,6 +68,7 @@ export class ContainerRecorder implements Indexed {
   #published: readonly ContainerExit[] = [];
   #timer: Timer | undefined;
   #isStoreDue = false;
+  #isPassDue = false;
 
   constructor(options: RecorderOptions) {
     const { clock, files, logger } = options;
@@ -89,6 +94,7 @@ export class ContainerRecorder implements Indexed {
 
   /** The last exits of the containers that are deployed or had services, oldest first. */
   get current(): readonly ContainerExit[] {
+    if (this.#isPassDue) this.#pass();
     return this.#published;
   }
 
@@ -178,14 +184,25 @@ export class ContainerRecorder implements Indexed {
 
   #publish(changes: readonly LedgerChange[]): void {
     const { clock, onChange } = this.#options;
-    const nowMs = clock.monotonicMs();
     for (const change of changes) onChange?.(change);
+    if (this.#ledger.size < batchedContainersMin) return this.#pass();
+    if (this.#isPassDue) return;
+    this.#isPassDue = true;
+    this.#timer?.cancel();
+    this.#timer = clock.after(batchMs, () => this.#pass());
+  }
+
+  /** Lists the exits, and stores the ledger. */
+  #pass(): void {
+    const { clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#isPassDue = false;
     const before = this.#published;
     this.#published = this.#ledger.exits(nowMs);
     if (!isDeepStrictEqual(before, this.#published)) this.#changes.increment();
     this.#timer?.cancel();
     const delayMs = this.#ledger.nextChangeMs(nowMs) - nowMs;
-    if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => this.#publish([]));
+    if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => this.#pass());
     // A host on which no container has had a service gets no file.
     this.#needsFile ||= Object.keys(this.#ledger.storedRuns(nowMs)).length > 1;
     if (this.#isLoaded && this.#needsFile) void this.#file.tryWrite(() => this.#ledger.storedRuns(clock.monotonicMs()));

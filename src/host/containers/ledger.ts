@@ -117,6 +117,11 @@ export class Ledger {
     this.#firstStartMs = startMs;
   }
 
+  /** The number of containers. */
+  get size(): number {
+    return this.#entries.size;
+  }
+
   restore({ [firstStartKey]: first, ...runs }: StoredRuns): void {
     this.#firstStartMs = first?.startedMs ?? this.#startMs;
     for (const [id, stored] of Object.entries(runs)) {

@@ -135,3 +135,15 @@ test('a list that lacks a container does not hide the stop that its events repor
 test('a lack of memory just after a stop does not make it a failure', async () => {
   expect((await PlayedHost.play('start, kill 15, die 137, oom')).exits).toMatchObject([{ cause: 'stopped' }]);
 });
+
+test('the events of a burst on a large host share their passes, and a reader gets the current exits', async () => {
+  const each = (steps: string): string => Array.from({ length: 100 }, (_, i) => `as c${i}x, ${steps}`).join(', ');
+  const host = await PlayedHost.play(`${each('start')}, wait 1`);
+  const { index } = host.recorder;
+  await host.play(`${each('die 3')}, wait 1`);
+  // The 100 exits take two seconds.
+  expect(host.recorder.index - index).toBeGreaterThan(0);
+  expect(host.recorder.index - index).toBeLessThanOrEqual(10);
+  expect(host.files.files.get('deployed-containers.json')!.match(/crashed/g)).toHaveLength(100);
+  expect((await host.play('start')).exits.filter(({ hasRestarted }) => hasRestarted)).toHaveLength(1);
+});
