@@ -72,5 +72,15 @@ describe.skipIf(engineSkipReason({ own: true }))('a restarted agent', { timeout:
         .map(({ container, kind, exitCode = '' }) => `${container} ${kind} ${exitCode}`.trim());
     await waitUntil('the end of the pause', async () => (await ofContainers()).includes('paused resumed'));
     expect(await ofContainers()).toEqual(['before ended 3', 'during ended 3', 'paused paused', 'paused resumed']);
+
+    // Docker's shutdown ends the last container with code 1.
+    await agent.kill();
+    await engine.stopDaemon();
+    await engine.startDaemon();
+    expect(await engine.docker('inspect', '--format={{.State.ExitCode}}', 'paused')).toBe('1');
+    await agent.start();
+    await waitUntil('the stored crashes', async () => Object.keys(await faults()).length >= 2);
+    await waitUntil('the stored shutdown', async () => (await stored()).includes('"ending":"interrupted"'));
+    expect(await faults()).toEqual({ before: 'crashed', during: 'crashed' });
   });
 });

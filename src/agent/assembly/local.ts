@@ -193,6 +193,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     files,
     labelNamespace: config.registrator.labelNamespace,
     registrators: () => registrators,
+    engines,
     services: () => state.services.values().map(({ service }) => service),
     onChange: (change) => timeline.recordLedgerChange(change),
   });

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type Clock,
+  type DockerEngine,
   type EngineEvent,
   type FileStore,
   isProbeContainerName,
@@ -36,6 +37,8 @@ import {
 
 /** The maximum number of stopped containers that one update inspects for a missed crash. */
 const inspectionsMax = 20;
+/** How long the engine may take to tell the time of its start, in ms. */
+const engineTimeoutMs = 5_000;
 /** The delay before new services are stored, in ms. */
 const storeDelayMs = 200;
 /** From this number of containers, the events of a burst share one pass over the ledger, which takes milliseconds. */
@@ -49,6 +52,7 @@ interface RecorderOptions {
   readonly files: FileStore | undefined;
   readonly labelNamespace: string;
   readonly registrators: () => readonly Pick<Registrator, 'trackedContainers' | 'explain' | 'excludes'>[];
+  readonly engines?: readonly Pick<DockerEngine, 'inspectNetwork'>[];
   readonly services: () => Iterable<Pick<NodeService, 'Service' | 'Meta'>>;
   readonly onChange?: (change: LedgerChange) => void;
 }
@@ -111,6 +115,10 @@ export class ContainerRecorder implements Indexed {
     return this.#ledger.historyOf(container, this.#now());
   }
 
+  isLeftOver(container: Inspection): boolean {
+    return this.#ledger.isLeftOver(container);
+  }
+
   /** The first call must precede the registrator's start, because the restored services show which containers were running. */
   load(): Promise<void> {
     if (this.#loading === undefined) this.#recordServices(() => true);
@@ -154,18 +162,31 @@ export class ContainerRecorder implements Indexed {
     await this.load();
     this.#publish(this.#ledger.observe(containers, this.#now()));
     const missed = (): readonly Inspection[] => containers.filter((each) => this.#ledger.mayHaveCrashed(each));
-    for (const { id } of missed().slice(0, inspectionsMax)) {
+    const candidates = missed().slice(0, inspectionsMax);
+    const engineStartMs = candidates.length > 0 ? await this.#engineStartMs() : 0;
+    for (const { id } of candidates) {
       for (const registrator of this.#options.registrators()) {
         try {
           const [container] = (await registrator.explain(id)).containers;
           const isIgnored = await registrator.excludes(id);
-          if (container !== undefined) this.#publish(this.#ledger.recover(container, this.#now(), isIgnored));
+          if (container !== undefined)
+            this.#publish(this.#ledger.recover(container, this.#now(), isIgnored, engineStartMs));
         } catch (error) {
           this.#options.logger.debug('Cannot inspect a stopped container', { container: id, error });
         }
       }
     }
     this.#needsList = missed().length > 0;
+  }
+
+  /** Docker creates its default network anew at each start that follows a stop of all containers. 0 means unknown. */
+  async #engineStartMs(): Promise<number> {
+    const { clock, engines = [] } = this.#options;
+    const timeout = new AbortController();
+    const timer = clock.after(engineTimeoutMs, () => timeout.abort());
+    const results = await Promise.allSettled(engines.map((engine) => engine.inspectNetwork('bridge', timeout.signal)));
+    timer.cancel();
+    return Math.max(0, ...results.map((it) => (it.status === 'fulfilled' && Date.parse(it.value.Created ?? '')) || 0));
   }
 
   #now(): Instant {

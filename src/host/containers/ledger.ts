@@ -61,6 +61,7 @@ interface CurrentRun {
   startMs?: number;
   engineStartMs?: number;
   stopMs?: number;
+  engineStopMs?: number;
   killMs?: number;
   memoryMs?: number;
   /** The wall-clock times of the kills for lack of memory. The kernel may kill only a child, so that no exit follows. */
@@ -151,7 +152,8 @@ export class Ledger {
       }
       case 'kill': {
         const { request } = event;
-        if (request !== undefined) (entry.current ??= {})[request === 'kill' ? 'killMs' : 'stopMs'] = nowMs;
+        if (request === 'kill') entry.current = { ...entry.current, killMs: nowMs };
+        if (request === 'stop') entry.current = { ...entry.current, stopMs: nowMs, engineStopMs: event.engineMs };
         return [{ id, event: { ...eventOf('stopping', entry), ...(request === undefined && { isReload: true }) } }];
       }
       case 'pause':
@@ -168,8 +170,8 @@ export class Ledger {
         return [];
       }
       case 'stop': {
-        // Docker can report the stop before the exit, and without SIGTERM if the program has just ended by itself.
-        if (entry.current !== undefined) entry.current.stopMs = nowMs;
+        // The stop can precede the exit, and comes without SIGTERM from Podman, or if the program has just ended by itself.
+        if (entry.exit === undefined || entry.exit.restartedMs !== undefined) (entry.current ??= {}).stopMs = nowMs;
         // A user who stops a container between two restarts ends its failure, but has not caused its last exit.
         const isCause = hasJustExited(entry, nowMs) && loopOf(entry.series) === undefined;
         entry.series = emptySeries;
@@ -222,8 +224,9 @@ export class Ledger {
   /**
    * Records an exit from the engine's facts, unless its events may still arrive.
    * @param isIgnored Whether the registrator would ignore the container, whatever its labels name.
+   * @param engineStartMs The time at which the engine has started, if it is known.
    */
-  recover(container: Inspection, now: Instant, isIgnored = false): readonly LedgerChange[] {
+  recover(container: Inspection, now: Instant, isIgnored = false, engineStartMs = 0): readonly LedgerChange[] {
     const { id, run, requestedNames = [] } = container;
     if (run === undefined || !this.#hasUnknownExit(container) || !this.#isOverdue(run.exitedMs, now)) return [];
     const entry = this.#entryOf(id);
@@ -231,11 +234,17 @@ export class Ledger {
     if (entry.services.length === 0 && !isIgnored && run.exitedMs > this.#firstStartMs)
       this.recordServices(id, requestedNames);
     const { exitCode, exitedMs } = run;
-    const ending = this.#infer(container);
+    const ending = this.#infer(container, engineStartMs);
     const exit: Exit = { exitCode, ending, at: exitedMs, engineMs: exitedMs };
     Object.assign(entry, { identity: identityOf(container), exit, current: undefined, stored: undefined });
     if (!isFailedExit(ending) || entry.services.length === 0) return [];
     return [{ id, event: { ...eventOf('ended', entry), at: exitedMs, exitCode, cause: ending, isRecovered: true } }];
+  }
+
+  /** Returns whether a stopped container was left from the time before the agent's installation. */
+  isLeftOver({ id, run, deployment }: Inspection): boolean {
+    const hadServices = (this.#entries.get(id)?.services.length ?? 0) > 0;
+    return deployment === undefined && !hadServices && run !== undefined && run.createdMs < this.#firstStartMs;
   }
 
   historyOf(container: Inspection, now: Instant): RunHistory {
@@ -296,8 +305,11 @@ export class Ledger {
   /** Returns what a later process needs. */
   storedRuns(nowMs: number): StoredRuns {
     const runs = [...this.#entries].flatMap(([id, entry]): [string, StoredRun][] => {
-      const { services, exit, stored, deployedStartMs: startedMs } = entry;
+      const { services, exit, stored, current, deployedStartMs: startedMs } = entry;
       if (exit?.removedMs !== undefined || (services.length === 0 && stored === undefined)) return [];
+      // The same command may stop the agent, which then misses the exit.
+      if (startedMs === undefined && current?.engineStopMs !== undefined && nowMs - current.stopMs! < signalCauseMs)
+        return [[id, { services, ending: 'stopped', exitedMs: current.engineStopMs }]];
       if (exit === undefined || exit.restartedMs !== undefined) return [[id, stored ?? { services }]];
       // A shutdown sends the events of `docker stop` too, and a deployed container must run again after it.
       if (startedMs !== undefined && nowMs - (exit.seenMs ?? -Infinity) < settlingMs) return [[id, { services }]];
@@ -412,13 +424,15 @@ export class Ledger {
     return exit.restartedMs !== undefined || (exitCode ?? exit.exitCode) !== exit.exitCode;
   }
 
-  #infer({ id, run, deployment }: Inspection): Ending {
+  #infer({ id, run, deployment }: Inspection, engineStartMs = 0): Ending {
     const facts = (deployment ?? run)!;
     const { stored, activeMs = -Infinity } = this.#entries.get(id) ?? {};
     if (stored?.ending !== undefined && facts.startedMs <= (stored.exitedMs ?? stored.startedMs ?? -1))
       return stored.ending;
     const mustRun = deployment !== undefined && (stored !== undefined || activeMs > -Infinity);
-    return inferEnding(facts, { mustRun, mayHaveRebooted: this.#oldestRunMs >= facts.exitedMs });
+    // Docker's shutdown stops every container, and many programs answer SIGTERM with an error code.
+    const wasRunning = mustRun || engineStartMs > facts.exitedMs;
+    return inferEnding(facts, { wasRunning, mayHaveRebooted: this.#oldestRunMs >= facts.exitedMs });
   }
 
   /** Returns whether the event of a start or an exit at this time of the engine's clock can no longer be expected. */

@@ -1,6 +1,6 @@
 /** Defines what the run of a container and its exit code mean. */
 import type { ExitCause } from '../../base/model/index.ts';
-import { sigkill, signalMax, terminatingSignals } from './signals.ts';
+import { isStopSignal, sigkill, signalMax, terminatingSignals } from './signals.ts';
 
 /** Docker takes a shorter run for a failed start, and delays the next one, in ms. */
 export const stableRunMs = 10_000;
@@ -68,14 +68,15 @@ export function signalOfExit(exitCode: number): number | undefined {
   return signal > 0 && signal <= signalMax ? signal : undefined;
 }
 
-interface ExitFacts extends Partial<Pick<RunFacts, 'wasOutOfMemory' | 'restartsAlways'>> {
+interface ExitFacts extends Partial<Pick<RunFacts, 'wasOutOfMemory' | 'restartsAlways' | 'stopSignal'>> {
   readonly exitCode: number;
   /** What the engine was asked to do before the exit. It is undefined if the events are unknown. */
   readonly request?: 'stop' | 'kill' | 'none';
 }
 
 /** Decides why a run has ended. Only the events tell `docker stop`, `docker kill` and the kernel apart, which all leave 137. */
-export function causeOfExit({ exitCode, request, wasOutOfMemory, restartsAlways: restarts }: ExitFacts): ExitCause {
+export function causeOfExit(facts: ExitFacts): ExitCause {
+  const { exitCode, request, wasOutOfMemory, restartsAlways: restarts, stopSignal } = facts;
   if (request === 'stop') return 'stopped';
   if (request === 'kill') return 'killed';
   // Docker would have restarted the container after any exit that was not requested.
@@ -85,19 +86,19 @@ export function causeOfExit({ exitCode, request, wasOutOfMemory, restartsAlways:
   const signal = signalOfExit(exitCode) ?? 0;
   // Ctrl-C in a terminal and `kill` on the host cause no event, but a SIGKILL without one may be from the kernel.
   if (request === 'none') return terminatingSignals.has(signal) && signal !== sigkill ? 'stopped' : 'crashed';
-  return terminatingSignals.has(signal) || isHeld ? 'stopped' : 'crashed';
+  return isStopSignal(signal, stopSignal) || isHeld ? 'stopped' : 'crashed';
 }
 
 /**
  * Like {@link causeOfExit}, for an exit that the agent has not seen.
- * @param host.mustRun Whether the container is deployed and was running before.
+ * @param host.wasRunning Whether the container is taken to have run until Docker or the host went down, if they did.
  */
 export function inferEnding(
   run: RunFacts & { readonly mayComplete?: boolean },
-  host: { readonly mustRun: boolean; readonly mayHaveRebooted: boolean },
+  host: { readonly wasRunning: boolean; readonly mayHaveRebooted: boolean },
 ): Ending {
   const cause = causeOfExit(run);
-  if (cause !== 'out-of-memory' && host.mayHaveRebooted && (host.mustRun || run.exitCode === lostExitCode))
+  if (cause !== 'out-of-memory' && host.mayHaveRebooted && (host.wasRunning || run.exitCode === lostExitCode))
     return 'interrupted';
   return cause === 'finished' && run.mayComplete === false ? 'stopped' : cause;
 }

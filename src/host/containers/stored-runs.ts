@@ -5,7 +5,7 @@
 import { fieldsOf } from '../../base/lib/index.ts';
 import { type Ending, endings } from './runs.ts';
 
-/** Times are on the engine's clock, in ms. Only `services` is set while the container runs. */
+/** Times are on the engine's clock, in ms. Only `services` is set until the container ends or is asked to stop. */
 export interface StoredRun {
   readonly ending?: Ending;
   readonly startedMs?: number;

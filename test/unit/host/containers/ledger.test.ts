@@ -147,3 +147,8 @@ test('the events of a burst on a large host share their passes, and a reader get
   expect(host.files.files.get('deployed-containers.json')!.match(/crashed/g)).toHaveLength(100);
   expect((await host.play('start')).exits.filter(({ hasRestarted }) => hasRestarted)).toHaveLength(1);
 });
+
+test("Podman's stop is the cause of an exit, also if the container is older than the agent", async () => {
+  const host = await PlayedHost.play(`start, wait 1, ${restart}, stop, died 1`);
+  expect(host.exits).toMatchObject([{ cause: 'stopped' }]);
+});

@@ -4,6 +4,7 @@
  *   `crash 3` is an exit after which Docker waits for a restart.
  * - `wait SECONDS`, and `as NAME`, which selects the container for the following steps.
  * - `agent down`, `agent up`, `disconnect`, `connect` and `replay`, which delivers the events of the disconnected time.
+ * - `reboot`, at which Docker creates its default network.
  * - `list`, which shows all containers to the ledger.
  */
 import type { ContainerRecorder } from '../../../../src/agent/deployed/container-recorder.ts';
@@ -49,6 +50,7 @@ export class PlayedHost {
   /** The containers whose services are registered. They stay so while the agent receives no events. */
   readonly #registered = new Set<string>();
   #selected = 'a';
+  #engineStart = '';
   #held: EngineEvent[] | undefined;
 
   static async play(history: string, setup: Setup = {}): Promise<PlayedHost> {
@@ -99,6 +101,7 @@ export class PlayedHost {
   async #step(action: string, value = ''): Promise<void> {
     if (action === 'wait') await this.clock.advance(Number(value) * 1000);
     else if (action === 'as') this.#selected = value;
+    else if (action === 'reboot') this.#engineStart = new Date(this.clock.wallMs()).toISOString();
     else if (action === 'list') await this.#list();
     else if (action === 'agent' && value === 'up') await this.#startAgent();
     else if (action === 'agent' || action === 'disconnect') this.#held = [];
@@ -131,6 +134,7 @@ export class PlayedHost {
     this.recorder = createRecorder(this.clock, {
       files: this.files,
       registrators: () => [registrator],
+      engines: [{ inspectNetwork: async () => ({ Created: this.#engineStart }) }],
       services: () => [...this.#registered].flatMap((id) => services.map((Service) => ({ Service, Meta: meta(id) }))),
       onChange: (change) => timeline.recordLedgerChange(change),
     });
