@@ -62,7 +62,15 @@ export class FailureMetrics {
 }
 
 /** Each service has its own series, so that an alert can be routed to the service's team. */
-function seriesOfFailure({ name: container, services, condition, isEndedTask }: ContainerFailure): readonly Series[] {
+function seriesOfFailure({
+  name,
+  taskTemplate,
+  services,
+  condition,
+  isEndedTask,
+}: ContainerFailure): readonly Series[] {
+  // Each replacement of a task has a new name, which would restart the delay of an alert at every crash.
+  const container = taskTemplate ?? name;
   const reason = isEndedTask ? 'task-ended' : condition;
   return (services.length > 0 ? [...new Set(services)] : ['']).map((service) => ({
     labels: { service, container, reason },

@@ -102,7 +102,10 @@ export class DeployedContainers implements Indexed {
   failing(): readonly ContainerFailure[] {
     const { exits, tracked, clock } = this.#options;
     // A container that was running and is no longer tracked has exited, which `exits` reports.
-    const stopped = this.#listed.filter(({ startedAt, services }) => startedAt === '' && services.length === 0);
+    const stopped = this.#listed
+      .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
+      // Docker does not record when a start has failed, so it may have been long before the agent's installation.
+      .filter((container) => !exits.isLeftOver(container));
     const byId = new Map([...stopped, ...tracked()].map((container) => [container.id, container]));
     const containers = this.withVerdicts(this.#withoutRemoved([...byId.values()]));
     return failuresIn({ containers, exits: exits.current, deployed: this.#current }, clock.wallMs());

@@ -18,6 +18,8 @@ export interface ContainerFailure {
   readonly registeredAs: readonly string[];
   /** The same, or else the names that it had or asks for. It is empty for a worker that was not deployed. */
   readonly services: readonly string[];
+  /** Set for a task of ECS or Swarm. Unlike its name, it is the same for its replacement. */
+  readonly taskTemplate?: string;
   /** Set after a single crash of an ECS or Swarm task, which another host may have replaced. */
   readonly isEndedTask?: true;
 }
@@ -40,15 +42,18 @@ export function failuresIn(
   const exitOf = new Map(exits.map((exit) => [exit.id, exit]));
   const failures = new Map<string, ContainerFailure>();
   const add = (
-    { id, name, requestedNames = [] }: Pick<ReportedContainer, 'id' | 'name' | 'requestedNames'>,
+    container: Pick<ReportedContainer, 'id' | 'name' | 'requestedNames' | 'taskTemplate'>,
     condition: ContainerFailure['condition'],
     names: readonly string[] = [],
   ): void => {
+    const { id, name, requestedNames = [] } = container;
     const [record, exit, registeredAs] = [deployedOf.get(id), exitOf.get(id), [...new Set(names)]];
     const former = exit?.services ?? (record ? [deployedNameOf(record)] : requestedNames);
     const isEndedTask = exit?.taskTemplate !== undefined && !exit.hasRestarted && !hasCrashedRepeatedly(exit, nowMs);
     const services = registeredAs.length > 0 ? registeredAs : former;
-    failures.set(id, { id, name, condition, registeredAs, services, ...(isEndedTask && { isEndedTask }) });
+    const taskTemplate = container.taskTemplate ?? exit?.taskTemplate;
+    const task = { ...(taskTemplate !== undefined && { taskTemplate }), ...(isEndedTask && { isEndedTask }) };
+    failures.set(id, { id, name, condition, registeredAs, services, ...task });
   };
 
   for (const container of containers) {

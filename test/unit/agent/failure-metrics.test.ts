@@ -51,13 +51,14 @@ test('a failing container has a series for each service, and a worker has one wi
   failures.push(
     failure('db-1', ['db', 'db-admin', 'db']),
     failure('worker-1', [], { condition: 'restart-loop' }),
-    failure('task-1', ['api'], { isEndedTask: true }),
+    failure('task-1', ['api'], { isEndedTask: true, taskTemplate: 'ecs:shop/api' }),
+    failure('task-2', ['api'], { isEndedTask: true, taskTemplate: 'ecs:shop/api' }),
   );
   expect(own('container_failing')).toEqual([
     '{service="db",container="db-1",reason="crashed"} 1',
     '{service="db-admin",container="db-1",reason="crashed"} 1',
     '{service="",container="worker-1",reason="restart-loop"} 1',
-    '{service="api",container="task-1",reason="task-ended"} 1',
+    '{service="api",container="ecs:shop/api",reason="task-ended"} 1',
   ]);
 });
 

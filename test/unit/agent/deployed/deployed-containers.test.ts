@@ -246,3 +246,33 @@ test('the failing containers are known without a report, and disappear with thei
   await host.settle(1_000);
   expect(host.failing()).toEqual([]);
 });
+
+test("a start that has failed before the agent's installation raises no alert, but a later one does", async () => {
+  const fresh = new DeployedHost();
+  const failToStart = (name: string): void =>
+    fresh.engine.failStart(fresh.engine.create({ name, published, labels: { SERVICE_NAME: name } }), 'port is in use');
+  failToStart('old');
+  await fresh.clock.advance(60_000);
+  await fresh.startAgent();
+  failToStart('new');
+  await fresh.report();
+  expect(fresh.failing()).toEqual(['new start-failed [new]']);
+});
+
+test('an ECS service whose tasks keep crashing fails without a gap and under one name', async () => {
+  const labels = {
+    SERVICE_NAME: 'api',
+    'com.amazonaws.ecs.task-definition-family': 'shop',
+    'com.amazonaws.ecs.container-name': 'api',
+  };
+  const seen = new Set<string>();
+  for (let task = 1; task <= 8; task++) {
+    const id = host.engine.run({ name: `ecs-shop-${task}`, published, labels });
+    await host.settle(20_000);
+    if (task > 3) seen.add(host.failing().join());
+    host.engine.die(id, 1);
+    await host.settle(20_000);
+    if (task > 3) seen.add(host.failing().join());
+  }
+  expect([...seen]).toEqual(['ecs:shop/api crashes-repeatedly [api]', 'ecs:shop/api crashed [api]']);
+});

@@ -72,11 +72,12 @@ export class DeployedHost extends Host {
     return id;
   }
 
-  /** Returns what the metrics get, which needs no report. */
+  /** Returns what the metrics get, which needs no report. It omits the tasks that may have been replaced. */
   failing(): string[] {
     return this.#agent.deployed
       .failing()
-      .map(({ name, condition, services }) => `${name} ${condition} [${services.join()}]`);
+      .filter(({ isEndedTask }) => !isEndedTask)
+      .map(({ name, taskTemplate = name, condition, services }) => `${taskTemplate} ${condition} [${services.join()}]`);
   }
 
   async report(node = 'h1'): Promise<ReceivedHostReport> {
