@@ -179,7 +179,7 @@ export class ContainerRecorder implements Indexed {
     this.#needsList = missed().length > 0;
   }
 
-  /** Docker creates its default network anew at each start that follows a stop of all containers. 0 means unknown. */
+  /** Docker recreates its default network at each start that follows a stop of all containers. 0 means unknown. */
   async #engineStartMs(): Promise<number> {
     const { clock, engines = [] } = this.#options;
     const timeout = new AbortController();
