@@ -12,10 +12,12 @@ import {
   type HostReport,
   type NodeInfo,
   type NodeService,
+  type ReportedService,
+  type Skipped,
   type StatusEvent,
   withOwnResult,
 } from '../base/model/index.ts';
-import type { ContainerExplanation, ServiceExplanation, Skipped } from '../host/registrator/index.ts';
+import type { ContainerExplanation } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
 import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
@@ -34,7 +36,7 @@ export interface HostRow {
   readonly isFirst: boolean;
   /** The port, such as `80`, or "" if there is none. */
   readonly port: string;
-  readonly service?: ServiceExplanation;
+  readonly service?: ReportedService;
   /** The metadata of the container's service. */
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** Set if the agent lacks the container's service, because a check's timeout or an API client has removed it. */

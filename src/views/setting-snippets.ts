@@ -3,7 +3,8 @@
  * for Compose containers, and `docker run` options for others.
  */
 import { commandLine, quoteForPasting } from '../base/lib/index.ts';
-import type { ContainerExplanation, Setting } from '../host/registrator/index.ts';
+import type { Setting } from '../base/model/index.ts';
+import type { ContainerExplanation } from '../host/registrator/index.ts';
 
 /** Quotes a value unless YAML would parse it as a plain string. */
 function yaml(value: string): string {

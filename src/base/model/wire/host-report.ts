@@ -1,6 +1,7 @@
 /** The msgpack wire shapes of host reports. Decoding also validates the types in a report from another host. */
 import { converted, optOmitEmpty, optOmitNil, record, shapes, text } from '../../codec/index.ts';
 import type { ContainerVerdict } from '../containers/container-verdict.ts';
+import type { Decision, Setting, Skipped } from '../containers/decisions.ts';
 import type { DeployedContainer, DeployedFault } from '../containers/deployed-container.ts';
 import type { CheckCaveat, ReportedCheck } from '../check-details.ts';
 import type {
@@ -11,10 +12,7 @@ import type {
   HostReportState,
   NoteTopics,
   ReportedContainer,
-  ReportedDecision,
   ReportedService,
-  ReportedSetting,
-  ReportedSkip,
   StoredHostReport,
 } from '../host-report.ts';
 import type { AgentProblem } from '../problem.ts';
@@ -30,8 +28,8 @@ const note = optOmitEmpty(str);
 const strings = fullList(str);
 
 const settings = fullList(
-  record<ReportedSetting>({
-    what: text<ReportedSetting['what']>(),
+  record<Setting>({
+    what: text<Setting['what']>(),
     name: str,
     value: optOmitNil(str),
     key: optOmitEmpty(str),
@@ -39,9 +37,7 @@ const settings = fullList(
     effect: optOmitEmpty(str),
   }),
 );
-export const reportedDecisions = fullList(
-  record<ReportedDecision>({ what: str, value: str, because: str, set: settings }),
-);
+export const reportedDecisions = fullList(record<Decision>({ what: str, value: str, because: str, set: settings }));
 
 const workloadFields = {
   compose: optOmitNil(record<NonNullable<ReportedContainer['compose']>>({ project: str, service: str })),
@@ -68,7 +64,7 @@ export const reportedContainer = record<Omit<ReportedContainer, 'dependsOn'>>({
       decisions: reportedDecisions,
     }),
   ),
-  skipped: fullList(record<ReportedSkip>({ port: str, reason: str, hint: str, set: settings, meant: bool })),
+  skipped: fullList(record<Skipped>({ port: str, reason: str, hint: str, set: settings, meant: bool })),
   notes: strings,
   warnings: optOmitNil(strings),
   topics: optOmitNil(

@@ -2,7 +2,8 @@
  * Formats the text output of `compare`. Differences are grouped by cause. Each group shows what would change with
  * Portolan, and the setting that preserves the current behaviour.
  */
-import type { Cause, Comparison, Setting } from '../../../host/registrator/index.ts';
+import type { Setting } from '../../../base/model/index.ts';
+import type { Cause, Comparison } from '../../../host/registrator/index.ts';
 import { quoteForPasting } from '../../../views/index.ts';
 import { printable } from '../../host-view/index.ts';
 import { paint } from '../../text-formatting.ts';

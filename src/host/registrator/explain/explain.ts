@@ -11,7 +11,7 @@ import {
   EngineError,
 } from '../../../base/interfaces/index.ts';
 import { commandLine, runSliced } from '../../../base/lib/index.ts';
-import { baseNameOf, type ContainerVerdict, ecsAdvice, type NoteTopics } from '../../../base/model/index.ts';
+import { baseNameOf, ecsAdvice, type ReportedContainer, type ReportedService } from '../../../base/model/index.ts';
 import { endedRunOf, isCompletedBatch, type ReportedState, type RunFacts } from '../../containers/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
@@ -33,7 +33,7 @@ import { generalVariablesOf } from '../labels/parse.ts';
 import { requestedNames } from '../labels/requested-names.ts';
 import { isLoopbackHost } from '../mapping/unusable-ips.ts';
 import { containerSkipReason, isExcluded } from '../mapping/container-filter.ts';
-import type { Decision, Skipped } from '../mapping/decisions.ts';
+import type { Skipped } from '../mapping/decisions.ts';
 import { emptyMapping, mapContainerSliced, type Mapping } from '../mapping/map-container.ts';
 import { ownershipOf } from '../mapping/ownership-metadata.ts';
 import type { Settings } from '../mapping/option-validation.ts';
@@ -49,58 +49,18 @@ export interface Explanation {
   readonly containers: readonly ContainerExplanation[];
 }
 
-export interface ContainerExplanation {
-  readonly id: string;
-  readonly name: string;
-  readonly image: string;
-  /** `running`, `paused`, `exited`, … */
-  readonly state: string;
-  /** The last start time in the engine's format, or "" if the container is not running. */
-  readonly startedAt: string;
-  /**
-   * The container's Compose project and service, used to suggest lines for the Compose file. Undefined outside Compose.
-   */
-  readonly compose?: { readonly project: string; readonly service: string };
-  /** `ecs:FAMILY/CONTAINER` or `swarm:SERVICE`. Undefined outside ECS and Swarm. */
-  readonly taskTemplate?: string;
-  /** For a container that was never started, the Compose services on which it depends. Omitted if Compose has not recorded them. */
-  readonly dependsOn?: readonly string[];
+/** The additional fields are not sent to other hosts. */
+export interface ContainerExplanation extends ReportedContainer {
   /** Undefined for a stopped container that was not inspected. */
   readonly run?: RunFacts;
   /** The exit code of a container that was not inspected, if the engine's list has it. */
   readonly exitCode?: number;
   /** What the check "Container state" of its services reports while it runs. */
   readonly reportedState?: ReportedState;
-  /** The agent adds it, because it also depends on the checks and on earlier exits. */
-  readonly verdict?: ContainerVerdict;
   /** Undefined unless `portolan deploy` has created the container. */
   readonly deployment?: DeploymentFacts;
-  /** The ID and the task definition family of the container's ECS task. Undefined outside ECS. */
-  readonly ecs?: { readonly task: string; readonly family: string };
-  readonly services: readonly ServiceExplanation[];
-  readonly skipped: readonly Skipped[];
-  readonly notes: readonly string[];
-  /** The notes that report a probable mistake. The field is omitted if there are none. */
-  readonly warnings?: readonly string[];
-  readonly topics?: NoteTopics;
-  /** The names that the container's labels ask for, but that none of its services has. Omitted if there are none. */
-  readonly requestedNames?: readonly string[];
-  /** The engine's reason if the last attempt to start the container has failed. */
-  readonly startError?: string;
   /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container. */
   readonly isIgnored?: true;
-}
-
-export interface ServiceExplanation {
-  readonly id: string;
-  readonly name: string;
-  readonly address: string;
-  readonly port: number;
-  readonly tags: readonly string[];
-  readonly containerPort: string;
-  /** Set if `address` is the container's address on an internal network. */
-  readonly internalNetwork?: { readonly name: string; readonly driver: string };
-  readonly decisions: readonly Decision[];
 }
 
 /** The explanations of the containers that the reconciler has processed. */
@@ -266,7 +226,7 @@ export function explainMapping(
 function internalNetworkAt(
   address: string | undefined,
   { inspect, owner = inspect, networks }: ContainerFacts,
-): Pick<ServiceExplanation, 'internalNetwork'> {
+): Pick<ReportedService, 'internalNetwork'> {
   for (const [name, { Internal, Driver = '' }] of networks ?? []) {
     const { IPAddress, GlobalIPv6Address } = owner.NetworkSettings?.Networks?.[name] ?? {};
     if (Internal === true && address && [IPAddress, GlobalIPv6Address].includes(address))
@@ -279,7 +239,7 @@ function internalNetworkAt(
  * Describes a service from its registration alone. It is used for a service that was registered before the registrator
  * started and can no longer be derived from its container.
  */
-export function explainRegistered(service: RegisteredService): ServiceExplanation {
+export function explainRegistered(service: RegisteredService): ReportedService {
   const { id, name, address, port, tags } = service;
   return { id, name, address, port, tags, containerPort: ownershipOf(service)?.port ?? '', decisions: [] };
 }

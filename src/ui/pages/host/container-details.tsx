@@ -3,8 +3,8 @@
  * also shows where the value comes from and which setting changes it.
  */
 import type { JSX } from 'preact';
-import type { TimelineEvent } from '../../../base/model/index.ts';
-import type { ContainerExplanation, Decision, Skipped } from '../../../host/registrator/index.ts';
+import type { Decision, Skipped, TimelineEvent } from '../../../base/model/index.ts';
+import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import {
   composeUpCommand,
   asSentence,

@@ -1,11 +1,11 @@
 // Maps a container that a table row describes, and formats the result so that a row can state it in a few lines.
 import type { ContainerInspect, EndpointSettings, NetworkInspect } from '../../../../../src/base/interfaces/index.ts';
+import type { Setting } from '../../../../../src/base/model/index.ts';
 import {
   type ContainerFacts,
   mapContainer,
   type Mapping,
   type RegistratorOptions,
-  type Setting,
   settingsOf,
 } from '../../../../../src/host/registrator/index.ts';
 import { type ContainerSpec, inspectOf, optionsOf } from '../../../../helpers/components/registrator.ts';
