@@ -9,7 +9,7 @@ import {
   type Logger,
   type Timer,
 } from '../../base/interfaces/index.ts';
-import { ChangeIndex, type Indexed, nsPerMs, StateFile } from '../../base/lib/index.ts';
+import { ChangeIndex, nsPerMs, StateFile } from '../../base/lib/index.ts';
 import { type ContainerExit, deployedNameOf, type NodeService } from '../../base/model/index.ts';
 import {
   decodeStoredRuns,
@@ -60,11 +60,10 @@ interface RecorderOptions {
 const kinds: readonly LedgerEvent['kind'][] = ['start', 'kill', 'die', 'oom', 'stop', 'pause', 'unpause', 'destroy'];
 const podmanKinds: Readonly<Record<string, string>> = { died: 'die', remove: 'destroy' };
 
-export class ContainerRecorder implements Indexed {
+export class ContainerRecorder extends ChangeIndex {
   readonly #options: RecorderOptions;
   readonly #ledger: Ledger;
   readonly #file: StateFile<StoredRuns>;
-  readonly #changes = new ChangeIndex();
   #loading: Promise<void> | undefined;
   #isLoaded = false;
   #needsFile = false;
@@ -75,6 +74,7 @@ export class ContainerRecorder implements Indexed {
   #isPassDue = false;
 
   constructor(options: RecorderOptions) {
+    super();
     const { clock, files, logger } = options;
     const consequence = 'stopped containers are judged by their exit codes';
     this.#options = options;
@@ -86,14 +86,6 @@ export class ContainerRecorder implements Indexed {
       decode: decodeStoredRuns,
       consequence,
     });
-  }
-
-  get index(): number {
-    return this.#changes.index;
-  }
-
-  changed(index: number, signal: AbortSignal): Promise<void> {
-    return this.#changes.after(index, signal);
   }
 
   /** The last exits of the containers that are deployed or had services, oldest first. */
@@ -139,7 +131,7 @@ export class ContainerRecorder implements Indexed {
     if (kind === undefined || isProbeContainerName(actor.Attributes['name'] ?? '')) return;
     if (kind === 'die') this.#recordServices((id) => id === actor.ID);
     this.#publish(this.#ledger.record(this.#ledgerEventOf(kind, event), this.#now()));
-    if (kind === 'oom') this.#changes.increment();
+    if (kind === 'oom') this.increment();
   }
 
   /** Must be called when services are registered, so that a later process expects their containers to run. */
@@ -220,7 +212,7 @@ export class ContainerRecorder implements Indexed {
     this.#isPassDue = false;
     const before = this.#published;
     this.#published = this.#ledger.exits(nowMs);
-    if (!isDeepStrictEqual(before, this.#published)) this.#changes.increment();
+    if (!isDeepStrictEqual(before, this.#published)) this.increment();
     this.#timer?.cancel();
     const delayMs = this.#ledger.nextChangeMs(nowMs) - nowMs;
     if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => this.#pass());

@@ -1,7 +1,7 @@
 /** Gives each container of this host its verdict, and keeps the state of the deployed ones for the report and the metrics. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Logger, Metrics, Timer } from '../../base/interfaces/index.ts';
-import { ChangeIndex, type Indexed } from '../../base/lib/index.ts';
+import { ChangeIndex } from '../../base/lib/index.ts';
 import {
   type ContainerFailure,
   type ContainerVerdict,
@@ -39,9 +39,8 @@ interface DeployedContainersOptions {
   readonly metrics: Metrics;
 }
 
-export class DeployedContainers implements Indexed {
+export class DeployedContainers extends ChangeIndex {
   readonly #options: DeployedContainersOptions;
-  readonly #changes = new ChangeIndex();
   readonly #passes: PassHistory;
   /** The verdicts of the last update, by the container's short ID. */
   #verdicts = new Map<string, ContainerVerdict | undefined>();
@@ -53,16 +52,9 @@ export class DeployedContainers implements Indexed {
   #recheckTimer: Timer | undefined;
 
   constructor(options: DeployedContainersOptions) {
+    super();
     this.#options = options;
     this.#passes = new PassHistory(options.clock.wallMs());
-  }
-
-  get index(): number {
-    return this.#changes.index;
-  }
-
-  changed(index: number, signal: AbortSignal): Promise<void> {
-    return this.#changes.after(index, signal);
   }
 
   start(): void {
@@ -92,7 +84,7 @@ export class DeployedContainers implements Indexed {
     if (deployed.some((container) => mayBeReleasing(container, nowMs))) await locks.refresh();
     const before = this.#current;
     this.#current = deployed.map((it) => recordOf(it, mayBeReleasing(it, nowMs) && locks.isHeld(it.compose.project)));
-    if (!isDeepStrictEqual(before, this.#current)) this.#changes.increment();
+    if (!isDeepStrictEqual(before, this.#current)) this.increment();
     this.#setGauges(before);
     this.#scheduleRecheck(nowMs);
     return this.#current;

@@ -3,7 +3,7 @@
  * this host, and anti-entropy.ts syncs it to the catalog. All methods are synchronous and work without servers.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ChangeIndex, type Indexed } from '../../base/lib/index.ts';
+import { ChangeIndex } from '../../base/lib/index.ts';
 import type { Clock, Random, Timer } from '../../base/interfaces/index.ts';
 import {
   type CheckDefinition,
@@ -100,7 +100,8 @@ export class LocalState {
   /** The service records without their sync state, for the HTTP API. */
   readonly #serviceRecords = new SnapshotMap<NodeService>();
   readonly #checkRecords = new SnapshotMap<HealthCheck>();
-  readonly #detailChanges = new ChangeIndex();
+  /** Its index changes with the result of {@link reportedChecks}. */
+  readonly detailChanges = new ChangeIndex();
   readonly #checksOfService = new Map<string, Set<string>>();
   readonly #withdrawn = new Set<string>();
   /** The number of services on each port. */
@@ -166,17 +167,6 @@ export class LocalState {
 
   get checkRecords(): OrderedMap<HealthCheck> {
     return this.#checkRecords.snapshot;
-  }
-
-  /** Its index changes with the result of {@link reportedChecks}. */
-  get detailChanges(): Indexed {
-    const changes = this.#detailChanges;
-    return {
-      get index() {
-        return changes.index;
-      },
-      changed: (index, signal) => changes.after(index, signal),
-    };
   }
 
   reportedChecks(): readonly ReportedCheck[] {
@@ -301,7 +291,7 @@ export class LocalState {
       knownDetails ??
       (previous?.check.Status === check.Status ? previous.details : { hasResult, sinceMs: this.#clock.wallMs() });
     this.#checks.set(check.CheckID, { ...entry, details, inSync: false, criticalSinceMs, deferred: undefined });
-    this.#detailChanges.increment();
+    this.detailChanges.increment();
     this.#checkRecords.set(check.CheckID, check);
     this.#checkSpellings.add(check.CheckID);
     const ids = this.#checksOfService.get(check.ServiceID) ?? new Set<string>();
@@ -404,7 +394,7 @@ export class LocalState {
     };
     if (entry.check.Status === status && isDeepStrictEqual(details, entry.details)) return;
     entry.details = details;
-    this.#detailChanges.increment();
+    this.detailChanges.increment();
   }
 
   /** Schedules the sync of a check whose output differs from the catalog's. */
@@ -517,7 +507,7 @@ export class LocalState {
     this.#checks.get(id)?.deferred?.timer.cancel();
     this.#checks.delete(id);
     this.#checkRecords.delete(id);
-    this.#detailChanges.increment();
+    this.detailChanges.increment();
     this.#checkSpellings.delete(id);
     this.dirtyChecks.delete(id);
   }

@@ -22,24 +22,15 @@ const registrationMs = 100;
 type State = Pick<LocalState, 'services' | 'detailedChecksOf'>;
 type CheckEvent = Exclude<LocalStateEvent, { readonly service: NodeService }>;
 
-export class Timeline {
+/** Its index increases with every new or corrected event. */
+export class Timeline extends ChangeIndex {
   readonly #clock: Clock;
-  readonly #changes = new ChangeIndex();
   readonly #history = new History();
   #lastRegistration: Pick<TimelineEvent, 'index' | 'serviceId' | 'at'> | undefined;
 
   constructor(clock: Clock) {
+    super();
     this.#clock = clock;
-  }
-
-  /** The index for blocking queries. It increases with every new or corrected event and is never 0. */
-  get index(): number {
-    return this.#changes.index;
-  }
-
-  /** Resolves when {@link index} differs from the given index. Rejects if `signal` aborts. */
-  changed(index: number, signal: AbortSignal): Promise<void> {
-    return this.#changes.after(index, signal);
   }
 
   read(filter: HistoryFilter): readonly TimelineEvent[] {
@@ -48,14 +39,14 @@ export class Timeline {
 
   recordLedgerChange(change: LedgerChange): void {
     this.#history.apply(change, this.#clock.wallMs());
-    this.#changes.increment();
+    this.increment();
   }
 
   /** @param state The local state after the event. */
   recordLocalEvent(event: LocalStateEvent, state: State): void {
     if ('service' in event) this.#recordServiceEvent(event.kind, event.service);
     else this.#recordCheckEvent(event, state);
-    this.#changes.increment();
+    this.increment();
   }
 
   #recordServiceEvent(kind: TimelineEvent['kind'], service: NodeService): void {

@@ -6,7 +6,7 @@ export interface Indexed {
 }
 
 /** An index that increases with every change, and that callers can wait on. */
-export class ChangeIndex {
+export class ChangeIndex implements Indexed {
   #index = 1;
   readonly #waiters = new Set<() => void>();
 
@@ -19,8 +19,7 @@ export class ChangeIndex {
     for (const wake of [...this.#waiters]) wake();
   }
 
-  /** Resolves as soon as the index differs from `index`. Rejects when `signal` aborts. */
-  async after(index: number, signal: AbortSignal): Promise<void> {
+  async changed(index: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     if (this.#index !== index) return;
     await new Promise<void>((resolve, reject) => {

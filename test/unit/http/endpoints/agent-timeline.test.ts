@@ -13,7 +13,7 @@ function timeline() {
     get index() {
       return changes.index;
     },
-    changed: (index, signal) => changes.after(index, signal),
+    changed: (index, signal) => changes.changed(index, signal),
     read: (filter) => {
       filters.push(filter);
       return [{ at: 5, kind: 'started', container: 'web' }] as never;
