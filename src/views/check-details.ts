@@ -1,5 +1,11 @@
 /** Adds what an agent reports about its checks to their records, so that all views show the same state and cause. */
-import { type DetailedCheck, type HealthCheck, type ReportedCheck, withOwnResult } from '../base/model/index.ts';
+import {
+  type DetailedCheck,
+  detailedCheckOf,
+  type HealthCheck,
+  type ReportedCheck,
+  withOwnResult,
+} from '../base/model/index.ts';
 
 interface CheckReport {
   readonly node: string;
@@ -34,5 +40,5 @@ function withDetails(check: HealthCheck, reported: ReportedCheck | undefined): D
   // The record and the report are read separately, so one of them can describe an earlier status.
   if (reported?.status !== withOwnResult(check).Status) return check;
   const { id: _id, service: _service, status: _status, ...details } = reported;
-  return { ...check, ...details, Output: details.privateOutput ?? check.Output };
+  return detailedCheckOf({ check, details });
 }

@@ -9,14 +9,7 @@ import {
   shortenMiddle,
   splitHttpOutput,
 } from '../base/lib/index.ts';
-import {
-  awaitsResult,
-  checkTypeName,
-  type DetailedCheck,
-  type HealthCheck,
-  reportsStart,
-  runsCommand,
-} from '../base/model/index.ts';
+import { awaitsResult, checkTypeName, type DetailedCheck, type HealthCheck, runsCommand } from '../base/model/index.ts';
 import { findCauseLine, listMessages } from './cause-line.ts';
 
 /** The maximum length of a command's line in a list, and of the output in a finding, in characters. */
@@ -26,7 +19,7 @@ const quotedLengthMax = 400;
 const quotedLinesMax = 3;
 
 type DescribedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'> &
-  Partial<Pick<DetailedCheck, 'Status' | 'hasResult' | 'isStarting'>>;
+  Partial<Pick<DetailedCheck, 'Status' | 'hasResult' | 'isStarting' | 'advice'>>;
 
 const isMirroredHealth = (check: DescribedCheck): boolean =>
   checkTypeName(check) === '' && check.CheckID.endsWith(':health');
@@ -61,7 +54,7 @@ export function summarizeOutput(check: DescribedCheck): string {
   const printed = commandOutputOf(check);
   if (printed === undefined || httpStatusIn(output) !== undefined || isTcpSuccessOutput(output))
     return firstLineOf(check);
-  const line = status === 'passing' && !reportsStart(check) ? listMessages(printed)[0] : findCauseLine(printed);
+  const line = status === 'passing' && !check.isStarting ? listMessages(printed)[0] : findCauseLine(printed);
   return line ? shortenMiddle(line.trim(), summaryLengthMax) : describeSilentCheck(check);
 }
 
@@ -76,9 +69,6 @@ export function displayedOutput({ Status, Output }: Pick<HealthCheck, 'Status' |
 }
 
 export const networkCheckTypes: ReadonlySet<string> = new Set(['http', 'tcp', 'udp', 'grpc', 'h2ping']);
-
-/** Returns the usual cause that the agent has named for a connection error. */
-export const adviceOf = ({ advice }: Partial<DetailedCheck>): string | undefined => advice;
 
 /** Returns the cause in a check's output as one line, with more context than a list has room for. */
 export function quoteOutput(check: DescribedCheck): string {
@@ -101,7 +91,7 @@ function describeResponse(check: DescribedCheck): string | undefined {
 function describeOutput(check: DescribedCheck): string {
   const printed = commandOutputOf(check);
   if (printed === undefined)
-    return check.Output.trim() === '' || adviceOf(check) !== undefined ? summarizeOutput(check) : check.Output;
+    return check.Output.trim() === '' || check.advice !== undefined ? summarizeOutput(check) : check.Output;
   const messages = listMessages(printed);
   const isShort = messages.length > 0 && messages.length <= quotedLinesMax && findTimeoutNote(printed) === undefined;
   return isShort ? messages.join('\n') : findCauseLine(printed) || summarizeOutput(check);

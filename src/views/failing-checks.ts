@@ -1,5 +1,5 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
-import { type HealthCheck, isDowngraded, reportsStart } from '../base/model/index.ts';
+import { type DetailedCheck, type HealthCheck, isDowngraded } from '../base/model/index.ts';
 import { groupBy } from './group-by.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
@@ -18,7 +18,7 @@ export interface FailingInstance extends DisplayedHealth {
 }
 
 /** @param checks The checks that are critical or have a warning. */
-export function failingChecks(checks: readonly HealthCheck[]): FailingChecks {
+export function failingChecks(checks: readonly DetailedCheck[]): FailingChecks {
   const byInstance = groupBy(
     checks.filter((check) => check.ServiceID !== '' && !isDowngraded(check)),
     ({ Node, ServiceID }) => JSON.stringify([Node, ServiceID]),
@@ -27,7 +27,7 @@ export function failingChecks(checks: readonly HealthCheck[]): FailingChecks {
     ...healthOf(own),
     node: own[0]!.Node,
     service: own[0]!.ServiceName,
-    ...(own.some(reportsStart) && { awaitsHealthcheck: true as const }),
+    ...(own.some((check) => check.isStarting) && { awaitsHealthcheck: true as const }),
   }));
   const ofNodes = groupBy(
     checks.filter(({ ServiceID }) => ServiceID === ''),

@@ -9,6 +9,7 @@ import {
   type CheckDefinition,
   type CheckDetails,
   type DetailedCheck,
+  detailedCheckOf,
   type HealthCheck,
   type NodeService,
   portWaitOf,
@@ -17,7 +18,6 @@ import {
 } from '../../base/model/index.ts';
 import { OrderedMap } from '../../cluster/state/index.ts';
 import { CaseInsensitiveIds } from './case-insensitive-ids.ts';
-import { detailedCheckOf, reportedCheckOf } from './check-details.ts';
 import { OutputSyncBudget } from './output-sync-budget.ts';
 
 /** The delay before the new output of a failing check is synced, in ms. Changes within it share one write. */
@@ -170,7 +170,9 @@ export class LocalState {
   }
 
   reportedChecks(): readonly ReportedCheck[] {
-    return Array.from(this.#checks.values(), reportedCheckOf);
+    return Array.from(this.#checks.values(), ({ check, details }) => {
+      return { id: check.CheckID, service: check.ServiceName, status: check.Status, ...details };
+    });
   }
 
   /** Returns the checks of a service, or those of the node for "", with their details and private outputs. */

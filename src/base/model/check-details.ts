@@ -28,6 +28,11 @@ export type ResultDetails = Partial<Omit<CheckDetails, 'sinceMs'>>;
 /** A check with the details that its reader could get. Its `Output` is the private one, if there is one. */
 export type DetailedCheck = HealthCheck & Partial<CheckDetails>;
 
+/** The result has the private output, so it must not reach a caller without `agent:read`. */
+export function detailedCheckOf({ check, details }: { check: HealthCheck; details: CheckDetails }): DetailedCheck {
+  return { ...check, ...details, Output: details.privateOutput ?? check.Output };
+}
+
 /** A check in a host's report and in `/v1/agent/registrator`. */
 export interface ReportedCheck extends CheckDetails {
   readonly id: string;

@@ -49,9 +49,6 @@ export function checkTypeName({ CheckID, Type }: Pick<HealthCheck, 'CheckID' | '
   return Type === 'ttl' && managedId.test(CheckID) ? '' : Type;
 }
 
-/** Returns whether the check mirrors a HEALTHCHECK whose status in Docker is `starting`. */
-export const reportsStart = (check: Partial<DetailedCheck>): boolean => check.isStarting === true;
-
 export const runsCommand = ({ Type }: Pick<HealthCheck, 'Type'>): boolean => Type === 'docker' || Type === 'script';
 
 /** @param checks The checks of one instance. */
@@ -89,10 +86,10 @@ export const hasFailed = (check: DetailedCheck): boolean =>
 export function isStarting(checks: readonly DetailedCheck[]): boolean {
   const others = checks.filter((check) => portWaitOf(check) === undefined);
   const hasOtherCause = others.some(
-    (check) => check.Status === 'critical' && !reportsStart(check) && (!check.ServiceID || checkTypeName(check) === ''),
+    (check) => check.Status === 'critical' && !check.isStarting && (!check.ServiceID || checkTypeName(check) === ''),
   );
   const wait = portWaitIn(checks);
   // The command of an unused port waits until the start period ends.
   const hasWaitingCommand = wait === 'unused' && checks.some((check) => runsCommand(check) && followsPortWait(check));
-  return !hasOtherCause && (checks.some(reportsStart) || wait === 'starting' || hasWaitingCommand);
+  return !hasOtherCause && (checks.some((check) => check.isStarting) || wait === 'starting' || hasWaitingCommand);
 }

@@ -1,17 +1,16 @@
 /** Describes the checks whose status lacks evidence from their service. */
-
-type Caveat = { readonly kind: 'unverified'; readonly sinceMs: number } | { readonly kind: 'proxy' };
+import type { CheckCaveat } from '../check-details.ts';
 
 /** Adds a caveat to a result, both as a value and as the last line of its output. */
 export function withCaveat<Result extends { readonly output: string }>(
   result: Result,
-  caveat: Caveat,
-): Result & { readonly caveat: Caveat } {
+  caveat: CheckCaveat,
+): Result & { readonly caveat: CheckCaveat } {
   const own = result.output.trimEnd();
   return { ...result, output: own === '' ? lineOf(caveat) : `${own}\n${lineOf(caveat)}`, caveat };
 }
 
-function lineOf(caveat: Caveat): string {
+function lineOf(caveat: CheckCaveat): string {
   if (caveat.kind === 'proxy')
     return "This check may reach only Docker's proxy, which also responds if nothing listens in the container.";
   const time = new Date(caveat.sinceMs).toISOString().replace(/\.\d+Z$/, 'Z');
