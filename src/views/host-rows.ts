@@ -13,8 +13,8 @@ import {
   type NodeInfo,
   type NodeService,
   type ReportedService,
+  type ServiceChange,
   type Skipped,
-  type StatusEvent,
   withOwnResult,
 } from '../base/model/index.ts';
 import type { ContainerExplanation } from '../host/registrator/index.ts';
@@ -24,9 +24,9 @@ import { type FailingContainer, failingContainers } from './failing-containers.t
 import { exitFindings } from './findings/container-findings.ts';
 import { memoryFindings } from './findings/memory-findings.ts';
 import { capitalize, portText, formatFullList, formatList } from './format.ts';
+import { groupBy } from './group-by.ts';
 import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
-import { type DisplayedHealth, healthOf, passesChecks, shownStateOf } from './instance-health.ts';
-import { stateChangeTimes } from './state-change-times.ts';
+import { type DisplayedHealth, healthOf, passesChecks, shownStateOf, stateSinceMs } from './instance-health.ts';
 
 export interface HostRow {
   /** Identifies the row in URLs, by container and port or by service ID. */
@@ -87,12 +87,7 @@ export interface HostView {
 
 /** Indexes checks by service ID, because a host may have thousands. Downgraded checks get their own results. */
 export function checksByService(checks: readonly HealthCheck[]): (serviceId: string) => readonly HealthCheck[] {
-  const known = new Map<string, HealthCheck[]>();
-  for (const check of checks.map(withOwnResult)) {
-    const found = known.get(check.ServiceID);
-    if (found === undefined) known.set(check.ServiceID, [check]);
-    else found.push(check);
-  }
+  const known = groupBy(checks.map(withOwnResult), ({ ServiceID }) => ServiceID);
   return (serviceId) => known.get(serviceId) ?? [];
 }
 
@@ -130,21 +125,21 @@ export function hostView(input: {
   readonly deployed?: readonly DeployedContainer[] | undefined;
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
-  readonly events: readonly StatusEvent[];
+  readonly changes: readonly ServiceChange[];
   /** The node's address, which is shown for services without their own address. It is "" while it is unknown. */
   readonly nodeAddress?: string;
 }): HostView {
-  const { containers, services, events, nodeAddress = '' } = input;
+  const { containers, services, changes, nodeAddress = '' } = input;
   const checksOf = checksByService(input.checks);
   const nodeChecks = checksOf('').filter(({ Status }) => Status !== 'passing');
-  const changedAt = stateChangeTimes(events);
+  const changeOf = new Map(changes.map((change) => [change.serviceId, change]));
   const healthFields = (
     serviceId: string,
     startedMs?: number,
   ): Pick<HostRow, 'checks' | 'nodeChecks' | 'health' | 'state' | 'since' | 'unverified'> => {
     const checks = checksOf(serviceId);
     const health = healthOf([...checks, ...checksOf('')], serviceId);
-    const since = changedAt(serviceId, [...checks, ...nodeChecks], startedMs);
+    const since = stateSinceMs([...checks, ...checksOf('')], changeOf.get(serviceId), startedMs);
     const sinceMs = unverifiedSinceMs(checks);
     const unverified = sinceMs !== undefined && { unverified: describeUnverified(sinceMs, input.history.nowMs) };
     return { checks, nodeChecks, health, state: health.state, since, ...unverified };
@@ -311,14 +306,13 @@ export function reportedHostView(
     if (listed.length > 0 || container.services.length === 0) return { ...container, services: listed };
     return { ...container, services: [], skipped: [notInCatalog, ...container.skipped] };
   });
-  const events = report?.changes ?? [];
   return hostView({
     history: { ...history, exits: report?.exits ?? [] },
     containers,
     deployed: report?.deployed,
     services,
     checks: withCheckDetails(node.Checks ?? [], report?.checks),
-    events,
+    changes: report?.changes ?? [],
     nodeAddress: node.Address,
   });
 }

@@ -7,6 +7,7 @@ import {
   nodeMaintenanceIn,
   portWaitIn,
   portWaitOf,
+  type ServiceChange,
   serviceMaintenanceIn,
   withoutUnusedPorts,
 } from '../base/model/index.ts';
@@ -88,6 +89,25 @@ export function healthOf(checks: readonly HealthCheck[], serviceId = ''): Displa
   const line = `${isOfNode ? `node check "${worst.Name}": ` : ''}${summarizeOutput(worst)}`;
   if (state === 'critical' && isStarting(checks)) return { state, label: 'starting', line, isStarting: true };
   return { state, label: stateName(state), line };
+}
+
+/**
+ * Returns since when an instance has had its state, in wall-clock ms, or undefined if that is unknown.
+ * @param checks The checks of the instance and of its node.
+ * @param change The last change of the instance itself. Without one, the start of its container counts.
+ */
+export function stateSinceMs(
+  checks: readonly DetailedCheck[],
+  change: ServiceChange | undefined,
+  startedMs = 0,
+): number | undefined {
+  const [worst] = sortChecks(checks);
+  const ownMs = change?.at ?? startedMs;
+  if (worst === undefined || worst.Status === 'passing')
+    return Math.max(ownMs, ...checks.map((it) => (it.ServiceID === '' && it.sinceMs) || 0)) || undefined;
+  if (worst.ServiceID !== '') return ownMs || undefined;
+  // The results of its own checks change nothing while a check of its node decides the state.
+  return worst.sinceMs && Math.max(worst.sinceMs, change?.kind === 'turned' ? startedMs : ownMs);
 }
 
 /** Returns whether all checks pass, apart from those that an unused port makes critical. */

@@ -81,10 +81,8 @@ export interface TimelineEvent {
 export const isCheckEvent = ({ kind }: Pick<TimelineEvent, 'kind'>): boolean =>
   kind === 'check-set' || kind === 'check-removed';
 
-export type StatusEvent = Pick<TimelineEvent, 'kind' | 'serviceId' | 'at' | 'check' | 'from' | 'to' | 'changesStatus'>;
-
 /** Returns whether an event sets the status of its service, or that of a check. A first result can leave it critical. */
-export const setsStatus = ({ kind, from, to, changesStatus }: StatusEvent): boolean =>
+const setsStatus = ({ kind, from, to, changesStatus }: TimelineEvent): boolean =>
   kind === 'registered' || (kind === 'turned' && (from === undefined || from !== to)) || changesStatus === true;
 
 export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;

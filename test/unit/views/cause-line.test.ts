@@ -125,7 +125,7 @@ describe('a container whose status in Docker is starting', () => {
       containers: [],
       services,
       checks: [starting, warning],
-      events: [],
+      changes: [],
     });
     expect(rows.map(({ health }) => health.label)).toEqual(['warning', 'starting']);
     expect(toJsonRows(rows, [])).toMatchObject([{ state: 'critical' }, { state: 'warning' }]);

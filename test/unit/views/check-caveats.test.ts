@@ -12,7 +12,13 @@ const check = (Status: string, { output, caveat }: { output: string; caveat?: un
   ({ CheckID: Status, ServiceID: 'web', Status, Output: output, caveat }) as DetailedCheck;
 
 function describeInstance(...checks: DetailedCheck[]) {
-  const { rows } = hostView({ history: { exits: [], nowMs }, containers: [], services: [service], checks, events: [] });
+  const { rows } = hostView({
+    history: { exits: [], nowMs },
+    containers: [],
+    services: [service],
+    checks,
+    changes: [],
+  });
   const findings = findingsOf(
     [{ Node: { Node: 'h1' }, Service: service, Checks: checks } as unknown as Instance],
     [],

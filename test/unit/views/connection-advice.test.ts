@@ -19,7 +19,7 @@ function rowsOf(spec: ContainerSpec) {
     containers: [explainMapping(inspectOf(spec), mapping, mapping, { labelNamespace: 'portolan' })],
     services,
     checks: [],
-    events: [],
+    changes: [],
   }).rows;
 }
 

@@ -47,7 +47,7 @@ test("host rows list problems first and then the newest containers, and keep a c
     ],
     services: [],
     checks: [check('edge-443', 'critical'), check('edge-80', 'passing')],
-    events: [],
+    changes: [],
   });
   expect(view.rows.map(({ key, state }) => [key, state])).toEqual([
     ['edge', 'passing'],
@@ -63,6 +63,24 @@ test("host rows list problems first and then the newest containers, and keep a c
   );
 });
 
+test.each([
+  ['its own check fails', 'critical', 'passing', 900, 'turned', 500],
+  ["its node's check has failed after its own change", 'passing', 'critical', 900, 'turned', 900],
+  ["its own check has changed during the node's failure", 'warning', 'critical', 300, 'turned', 300],
+  ["it was registered during the node's failure", 'passing', 'critical', 300, 'registered', 500],
+  ["its node's check has recovered", 'passing', 'passing', 900, 'turned', 900],
+  ["the agent does not report the time of the node's failure", 'passing', 'critical', undefined, 'turned', undefined],
+] as const)('a row has the time of its state if %s', (_, status, nodeStatus, sinceMs, kind, since) => {
+  const { rows } = hostView({
+    history: { exits: [], nowMs: 1_000 },
+    containers: [container('web', { services: [service('web')], startedAt: new Date(100).toISOString() })],
+    services: [],
+    checks: [check('web', status, 'output'), { ...check('', nodeStatus, 'output'), ...(sinceMs && { sinceMs }) }],
+    changes: [{ kind, service: 'web', serviceId: 'web', at: 500 }],
+  });
+  expect(rows).toMatchObject([{ since }]);
+});
+
 test('row keys are unique if services share a port or containers share a name', () => {
   const services = [service('a'), service('b', '80/tcp#b'), service('c', '80/tcp@9002')];
   const view = hostView({
@@ -73,7 +91,7 @@ test('row keys are unique if services share a port or containers share a name', 
     ],
     services: [],
     checks: [],
-    events: [],
+    changes: [],
   });
   expect(view.rows.map((row) => [row.service?.id, row.key])).toEqual([
     ['a', 'web'],

@@ -2,7 +2,13 @@
 import { computed } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
-import type { DetailedCheck, HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
+import {
+  type DetailedCheck,
+  type HealthCheck,
+  lastServiceChanges,
+  type NodeService,
+  type TimelineEvent,
+} from '../../../base/model/index.ts';
 import { type HasSuccessor, hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
@@ -60,7 +66,7 @@ export function useHost(): Live<Host> {
       deployed: registrator.data.deployed,
       services: currentServices(Object.values(services.data), engines),
       checks: detailed,
-      events,
+      changes: lastServiceChanges(events),
       nodeAddress,
     });
     const items = hostItems(view, flappingServices(events, nowMs));

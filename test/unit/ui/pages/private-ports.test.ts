@@ -32,7 +32,7 @@ test("the host page names the networks of a container's private port, and has no
     containers: engines[0]!.containers,
     services,
     checks: [],
-    events: [],
+    changes: [],
   });
   expect(rows.map(({ key, meta }) => [key, privatePortText(meta)?.label])).toEqual([
     ['db', 'private to shop_back'],
