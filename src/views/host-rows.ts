@@ -21,8 +21,7 @@ import type { ContainerExplanation } from '../host/registrator/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
 import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
-import { exitFindings } from './findings/container-findings.ts';
-import { memoryFindings } from './findings/memory-findings.ts';
+import { hostFindings } from './findings/container-findings.ts';
 import { capitalize, portText, formatFullList, formatList } from './format.ts';
 import { groupBy } from './group-by.ts';
 import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
@@ -222,9 +221,8 @@ export function hostView(input: {
   const { exits, nowMs, hasSuccessor } = input.history;
   const report = { node: '', containers, exits, deployed: input.deployed ?? [] };
   const failing = failingContainers(report, { nowMs, hasSuccessor });
-  const findings = [...exitFindings(report, nowMs, hasSuccessor), ...memoryFindings('', containers, nowMs)];
   const formerServices = new Map(exits.map(({ id, services: names }) => [id, names]));
-  const hasFindings = findings.length > 0;
+  const hasFindings = hostFindings(report, nowMs, hasSuccessor).length > 0;
   stopped.sort((a, b) => Number(!exitCodeOf(a)) - Number(!exitCodeOf(b)));
   return { rows, containers, excluded, deployed, failing, hasFindings, stopped, formerServices };
 }

@@ -8,6 +8,7 @@ import {
   describeReportAge,
   exitFindings,
   type Finding,
+  hostFindings,
   type HostView,
   isAgentCheck,
   isNodeDown,
@@ -15,7 +16,6 @@ import {
   isRevoked,
   reportedHostView,
   successorsIn,
-  memoryFindings,
 } from '../../views/index.ts';
 import {
   deployedParagraph,
@@ -129,14 +129,7 @@ export function clusterPage(cluster: Cluster, options: RenderOptions): readonly 
     const current = isDown ? undefined : report;
     const { head, rows } = drawHostTable(view, options);
     const omitted = report?.omittedContainers ?? 0;
-    const findings = criticalFirst(
-      current === undefined
-        ? []
-        : [
-            ...exitFindings(current, options.nowMs, hasSuccessor),
-            ...memoryFindings(current.node, current.containers, options.nowMs),
-          ],
-    );
+    const findings = current === undefined ? [] : criticalFirst(hostFindings(current, options.nowMs, hasSuccessor));
     return [
       heading(host),
       ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
@@ -202,7 +195,7 @@ function withoutRow(
   const shown = new Set(rows.map(({ container }) => container?.name));
   // A worker has its own paragraph, and needs no port.
   if (report.status === 'alive') for (const worker of deployed) shown.add(worker.name);
-  const failed = exitFindings(report, nowMs, successorsIn(reports));
+  const failed = exitFindings(report, nowMs, successorsIn(reports)).filter((it) => !it.isOutsideSelector);
   // Each deployment in ECS leaves stopped containers, which matter only if the name has no instance.
   const isOfEarlierTask = ({ code, container = '' }: Finding): boolean =>
     instances.length > 0 && code === 'container_stopped' && belongsToEcsTask({ name: container });

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { type ReceivedHostReport, stateNotePrefixes } from '../../../src/base/model/index.ts';
 import {
   absenceFindings,
-  exitFindings,
   failingContainersIn,
   findingsOf,
+  hostFindings,
   type Instance,
   nodeRows,
 } from '../../../src/views/index.ts';
@@ -81,7 +81,7 @@ test.each([
   for (const isListed of [true, false]) {
     const fields = crashBeside(crashed, newer, isListed);
     expect(failingContainersIn([report(fields)], nowMs)).toMatchObject([{ name: 'ko' }]);
-    expect(exitFindings(report(fields), nowMs).map(({ isHistory }) => isHistory)).toEqual([undefined]);
+    expect(hostFindings(report(fields), nowMs).map(({ isHistory }) => isHistory)).toEqual([undefined]);
     expect(codesOf([instance('passing')], fields)).toEqual(['warning container_crashed']);
   }
 });
@@ -94,7 +94,7 @@ test.each([
 ])('a newer container replaces a crashed one if %s', (_, crashed, newer) => {
   const fields = crashBeside(crashed, newer);
   expect(failingContainersIn([report(fields)], nowMs)).toEqual([]);
-  expect(exitFindings(report(fields), nowMs)).toMatchObject([{ isHistory: true }]);
+  expect(hostFindings(report(fields), nowMs)).toMatchObject([{ isHistory: true }]);
   expect(codesOf([instance('passing')], fields)).toEqual([]);
 });
 

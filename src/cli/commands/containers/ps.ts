@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/lib/index.ts';
-import { commandLine, criticalFirst, exitFindings, type Finding, memoryFindings } from '../../../views/index.ts';
+import { commandLine, criticalFirst, type Finding, hostFindings } from '../../../views/index.ts';
 import { findName, isNameOfOtherHost, listCluster } from '../../cluster-view/index.ts';
 import { CliError, command } from '../../command.ts';
 import { findSharedNames } from '../../shared/services/shared-names.ts';
@@ -123,13 +123,10 @@ export const ps = command({
         target === undefined ? [] : clusterAvailability(client(), lines),
         findSharedNames(client(), services),
       ]);
-      const exits = exitFindings(ownReport(host), renderOptions.nowMs, host.hasSuccessor).filter(({ container }) =>
-        isTarget(container),
+      const ofHost = hostFindings(ownReport(host), renderOptions.nowMs, host.hasSuccessor).filter(
+        (it) => isTarget(it.container) || (it.code === 'process_out_of_memory' && it.services.some(isTarget)),
       );
-      const ofMemory = memoryFindings(host.name, host.containers, renderOptions.nowMs).filter(
-        ({ container, services: names }) => [container, ...names].some(isTarget),
-      );
-      const findings = criticalFirst<Finding>([...exits, ...ofMemory, ...sharedNames]);
+      const findings = criticalFirst<Finding>([...ofHost, ...sharedNames]);
       const paragraphs = (isHistory: boolean): readonly Line[] =>
         findingParagraphs(
           findings.filter((finding) => (finding.isHistory === true) === isHistory),

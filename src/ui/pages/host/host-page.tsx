@@ -1,6 +1,6 @@
 /** The page for the agent's own host, with its containers, their services and the reasons for each registration. */
 import type { JSX } from 'preact';
-import { exitFindings, memoryFindings, runsWithoutEngine } from '../../../views/index.ts';
+import { hostFindings, runsWithoutEngine } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { FindingList } from '../catalog/finding-list.tsx';
@@ -71,6 +71,5 @@ function Containers(props: { readonly node: string; readonly selected: string; r
 function Failures({ node, host }: { readonly node: string; readonly host: Host }): JSX.Element {
   const { containers } = host.view;
   const { exits = [], deployed = [] } = host.registrator;
-  const failed = exitFindings({ node, containers, exits, deployed }, now.value, host.hasSuccessor);
-  return <FindingList findings={[...failed, ...memoryFindings(node, containers, now.value)]} />;
+  return <FindingList findings={hostFindings({ node, containers, exits, deployed }, now.value, host.hasSuccessor)} />;
 }

@@ -5,26 +5,25 @@ import type { Member, NodeInfo, NodeService, ReceivedHostReport } from '../../..
 import {
   bySeverity,
   checksByService,
+  count,
   describeReportAge,
-  exitFindings,
+  type DisplayedHealth,
   type Finding,
   type HasSuccessor,
+  healthOf,
+  hostFindings,
   hostPort,
-  count,
-  problemFinding,
-  reportedHostView,
+  isAgentCheck,
   isConsulMember,
+  isNodeDown,
+  isRevoked,
+  problemFinding,
   productOf,
+  reportedHostView,
+  revokedHostFinding,
   sortedStateOf,
   type State,
   summarizeHost,
-  type DisplayedHealth,
-  healthOf,
-  isAgentCheck,
-  isNodeDown,
-  isRevoked,
-  revokedHostFinding,
-  memoryFindings,
   withCheckDetails,
 } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
@@ -164,8 +163,7 @@ function NodeTitle({
     report?.status === 'alive'
       ? [
           ...report.problems.map((problem) => problemFinding(problem, node.Node)),
-          ...exitFindings(report, now.value, hasSuccessor),
-          ...memoryFindings(node.Node, report.containers, now.value),
+          ...hostFindings(report, now.value, hasSuccessor),
         ]
       : [];
   return (

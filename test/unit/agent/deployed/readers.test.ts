@@ -4,8 +4,8 @@ import { findFailingServices } from '../../../../src/cli/diagnosis/failing-servi
 import {
   absenceFindings,
   datacenterFindings,
-  exitFindings,
   failingContainersIn,
+  hostFindings,
   wordRemedy,
 } from '../../../../src/views/index.ts';
 import { type Definition, Readers } from './readers.ts';
@@ -231,7 +231,7 @@ test.each([
     await clock.advance(10_000);
     const report = await readers.report();
     expect(report.containers).toMatchObject([{ verdict: { fault: 'unhealthy' } }]);
-    expect(exitFindings(report, clock.wallMs())).toHaveLength(count);
+    expect(hostFindings(report, clock.wallMs())).toHaveLength(count);
     expect(failingContainersIn([report], clock.wallMs())).toHaveLength(count);
     expect(datacenterFindings([], [report], clock.wallMs())).toMatchObject([{ container: 'shop-app-1' }]);
     expect(findFailingServices(await readers.fetchHost(), clock.wallMs())).toMatchObject({
@@ -273,7 +273,7 @@ test('the restart loop of a worker that was not deployed is a warning, which cha
   const readers = await Readers.create(worker, { labels: {} });
   restarts(1, 1)(readers);
   await readers.host.clock.advance(130_000);
-  expect(exitFindings(await readers.report(), 0)).toMatchObject([{ code: 'restart_loop', severity: 'warning' }]);
+  expect(hostFindings(await readers.report(), 0)).toMatchObject([{ code: 'restart_loop', severity: 'warning' }]);
 });
 
 test('a restart loop is reported also outside the label selector', async () => {
@@ -282,7 +282,7 @@ test('a restart loop is reported also outside the label selector', async () => {
   await readers.host.clock.advance(130_000);
   const report = await readers.report();
   expect(report.containers).toMatchObject([{ verdict: { fault: 'restart-loop' } }]);
-  expect(exitFindings(report, readers.host.clock.wallMs())).toMatchObject([{ code: 'restart_loop' }]);
+  expect(hostFindings(report, readers.host.clock.wallMs())).toMatchObject([{ code: 'restart_loop' }]);
   expect(failingContainersIn([report], readers.host.clock.wallMs())).toHaveLength(1);
 });
 
