@@ -1,12 +1,14 @@
-/** Creates the component that reports this host's containers and problems to the leader. */
+/** Creates the components that assess this host's containers, and report them and the agent's problems to the leader. */
 import { problemKinds } from '../../base/interfaces/index.ts';
 import type { Node } from '../../base/model/index.ts';
 import type { Registrator } from '../../host/registrator/index.ts';
 import { hasOnlyPortolanServers } from '../cluster/portolan-servers.ts';
-import type { DeployedContainers } from '../deployed/deployed-containers.ts';
+import { DeployedContainers } from '../deployed/deployed-containers.ts';
+import { ProcessLimits } from '../deployed/process-limits.ts';
+import { ReleaseLocks } from '../deployed/release-locks.ts';
 import { buildReport } from '../host-report/build-report.ts';
 import type { ContainerRecorder } from '../deployed/container-recorder.ts';
-import type { ContainerList } from '../host-report/container-list.ts';
+import { ContainerList } from '../host-report/container-list.ts';
 import { HostReporter } from '../host-report/host-reporter.ts';
 import type { LocalState } from '../local/local-state.ts';
 import type { Timeline } from '../local/timeline.ts';
@@ -16,25 +18,44 @@ import type { AgentContext } from './context.ts';
 /** The report is rebuilt at least this often, in ms, because Docker has no event for a container that fails to start. */
 const rebuildIntervalMs = 30_000;
 
-export function assembleHostReporter(
-  { config, clock, random, logger, problems }: AgentContext,
+export interface HostReportComponents {
+  /** The containers of each registrator's engine, in the same order. */
+  readonly lists: readonly ContainerList[];
+  readonly deployed: DeployedContainers;
+  readonly hostReporter: HostReporter;
+}
+
+export function assembleHostReport(
+  { config, clock, engines, random, logger, metrics, problems }: AgentContext,
   { role, tokens, membership }: ClusterComponents,
   local: {
     readonly registrators: readonly Registrator[];
-    readonly lists: readonly ContainerList[];
     readonly timeline: Timeline;
-    readonly state: Pick<LocalState, 'reportedChecks' | 'detailChanges'>;
+    readonly state: LocalState;
     readonly exits: ContainerRecorder;
-    readonly deployed: DeployedContainers;
     readonly node: () => Pick<Node, 'ID' | 'Node' | 'Address'>;
   },
-): HostReporter {
-  const { registrators, lists, timeline, state, exits, deployed, node } = local;
+): HostReportComponents {
+  const { registrators, timeline, state, exits, node } = local;
+  const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
+  const deployed = new DeployedContainers({
+    list: async () => (await Promise.all(lists.map((list) => list.poll()))).flat(),
+    tracked: () => registrators.flatMap((registrator) => registrator.trackedContainers()),
+    checksOf: (serviceId) => state.detailedChecksOf(serviceId),
+    exits,
+    processLimits: new ProcessLimits((id) =>
+      Promise.any(engines.flatMap((engine) => engine.countProcesses?.(id) ?? [])).catch(() => 0),
+    ),
+    locks: new ReleaseLocks({ caller: role.caller, datacenter: config.datacenter, token: () => tokens.dns, clock }),
+    clock,
+    logger,
+    metrics,
+  });
   const hasScanned = (registrator: Registrator): boolean => {
     const { reconciledMs, engine } = registrator.status();
     return reconciledMs !== undefined || engine.state === 'down';
   };
-  return new HostReporter({
+  const hostReporter = new HostReporter({
     caller: role.caller,
     datacenter: config.datacenter,
     node,
@@ -65,4 +86,5 @@ export function assembleHostReporter(
     random,
     logger,
   });
+  return { lists, deployed, hostReporter };
 }

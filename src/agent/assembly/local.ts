@@ -21,10 +21,7 @@ import { ProbeQueries } from '../cluster/probe-queries.ts';
 import { RemoteExec } from '../cluster/remote-exec.ts';
 import { UserEvents } from '../cluster/user-events.ts';
 import { localStateOptions, registratorOptionsOf, taggedAddresses } from '../component-options.ts';
-import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import { ContainerRecorder } from '../deployed/container-recorder.ts';
-import { ContainerList } from '../host-report/container-list.ts';
-import type { HostReporter } from '../host-report/host-reporter.ts';
 import { createAliasSource } from '../local/alias-source.ts';
 import { AntiEntropy } from '../local/anti-entropy.ts';
 import { PersistedDefaultTokens } from '../local/persisted-default-tokens.ts';
@@ -39,18 +36,13 @@ import type { ClusterComponents } from './cluster.ts';
 import { bridgeNetworkOf } from './bridge-network.ts';
 import { assembleClusterPorts, clusterPortAccessOf } from './cluster-ports.ts';
 import type { AgentContext } from './context.ts';
-import { assembleDeployedContainers } from './deployed-containers.ts';
-import { assembleHostReporter } from './host-report.ts';
+import { assembleHostReport, type HostReportComponents } from './host-report.ts';
 import { publisherLookup } from './port-publishers.ts';
 import { assembleRestoredContainers } from './restored-containers.ts';
 
-export interface LocalComponents {
+export interface LocalComponents extends HostReportComponents {
   readonly timeline: Timeline;
   readonly exits: ContainerRecorder;
-  /** The containers of each registrator's engine, in the same order. */
-  readonly lists: readonly ContainerList[];
-  readonly deployed: DeployedContainers;
-  readonly hostReporter: HostReporter;
   readonly state: LocalState;
   readonly remoteExec: RemoteExec;
   readonly events: UserEvents;
@@ -211,23 +203,10 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     exits,
     restoredContainers,
   });
-  const lists = registrators.map((registrator) => new ContainerList(registrator, clock));
-  const deployed = assembleDeployedContainers(context, cluster, { registrators, lists, exits, state });
-  const hostReporter = assembleHostReporter(context, cluster, {
-    registrators,
-    lists,
-    timeline,
-    state,
-    exits,
-    deployed,
-    node,
-  });
   return {
     timeline,
     exits,
-    lists,
-    deployed,
-    hostReporter,
+    ...assembleHostReport(context, cluster, { registrators, timeline, state, exits, node }),
     state,
     remoteExec,
     events,
