@@ -1,5 +1,5 @@
 /** Renders the output of `ps` for several hosts. The functions are pure. */
-import { belongsToEcsTask, type ReceivedHostReport } from '../../base/model/index.ts';
+import { belongsToEcsTask, type ReceivedHostReport, successorsIn } from '../../base/model/index.ts';
 import {
   absenceFindings,
   count,
@@ -15,7 +15,6 @@ import {
   isPassingRow,
   isRevoked,
   reportedHostView,
-  successorsIn,
 } from '../../views/index.ts';
 import {
   deployedParagraph,

@@ -1,15 +1,19 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import { type DeployedContainer, isBroken, readServiceMeta } from '../../base/model/index.ts';
+import {
+  type DeployedContainer,
+  isBroken,
+  portWaitIn,
+  readServiceMeta,
+  withoutUnusedPorts,
+} from '../../base/model/index.ts';
 import {
   bySeverity,
   faultLabelOf,
   type HostRow,
-  portWaitIn,
   severityOf,
   type State,
   stateName,
   unusedLabel,
-  withoutUnusedPorts,
   worstOf,
 } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';

@@ -1,7 +1,7 @@
 /** Finds out whether the containers that have exited on a host have been replaced. */
 import { useMemo } from 'preact/hooks';
-import type { HostReport } from '../../base/model/index.ts';
-import { type HasSuccessor, isExitOfTask, successorsIn } from '../../views/index.ts';
+import { type HasSuccessor, type HostReport, successorsIn } from '../../base/model/index.ts';
+import { isExitOfTask } from '../../views/index.ts';
 import { useHostReports } from './host-reports.ts';
 
 /** ECS can replace a task on any host, so the other hosts' reports are read if a container of a task has exited. */

@@ -1,9 +1,15 @@
 /** The steps of `portolan drain` for a set of containers on one agent. */
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
-import { drainReason, type NodeService, obsoleteDrainIn, splitMaintenanceNotes } from '../../../base/model/index.ts';
+import {
+  drainReason,
+  type NodeService,
+  obsoleteDrainIn,
+  portWaitIn,
+  splitMaintenanceNotes,
+} from '../../../base/model/index.ts';
 import { catalogInstanceOf, reportsInferredState } from '../../../host/registrator/index.ts';
-import { count, portWaitIn } from '../../../views/index.ts';
+import { count } from '../../../views/index.ts';
 import { attempt, CliError } from '../../command.ts';
 import { printable } from '../../host-view/index.ts';
 import {

@@ -1,17 +1,15 @@
 /** Says why the catalog does not list a service or a container as passing. Each function returns undefined if it does. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import { type NodeService, readServiceMeta, withOwnResult } from '../../../base/model/index.ts';
-import { isStateCheckId } from '../../../host/registrator/index.ts';
 import {
   awaitsResult,
-  count,
+  type NodeService,
   portWaitIn,
-  sortChecks,
-  summarizeOutput,
-  withCheckDetails,
+  readServiceMeta,
   withoutUnusedPorts,
-  withReportedChecks,
-} from '../../../views/index.ts';
+  withOwnResult,
+} from '../../../base/model/index.ts';
+import { isStateCheckId } from '../../../host/registrator/index.ts';
+import { count, sortChecks, summarizeOutput, withCheckDetails, withReportedChecks } from '../../../views/index.ts';
 import { readCheckReports } from './check-reports.ts';
 import {
   containerOf,

@@ -1,16 +1,13 @@
 /** Lists checks with their status, notes and output, the worst first. */
 import type { JSX } from 'preact';
-import type { HealthCheck } from '../../../base/model/index.ts';
 import {
   checkTypeName,
-  displayedOutput,
-  stateOf,
-  sortChecks,
+  type HealthCheck,
   maintenanceOf,
-  unusedLabel,
   withoutUnusedPorts,
   withOwnResult,
-} from '../../../views/index.ts';
+} from '../../../base/model/index.ts';
+import { displayedOutput, stateOf, sortChecks, unusedLabel } from '../../../views/index.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { HealthLabel } from './health-cell.tsx';
 

@@ -1,9 +1,9 @@
 /** The part of a container's details that leads from an exit to its cause: the exit itself, the log and `doctor`. */
 import type { JSX } from 'preact';
-import type { ExitCause } from '../../../base/model/index.ts';
+import { type ExitCause, isFailedExit } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import type { RegistratorView } from '../../../http/index.ts';
-import { commandLine, count, isFailedExit } from '../../../views/index.ts';
+import { commandLine, count } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { age, clock } from '../../components/live-time.ts';
 import { usePolled } from '../../data/live-query.ts';

@@ -4,12 +4,13 @@ import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
 import {
   type DetailedCheck,
+  type HasSuccessor,
   type HealthCheck,
   lastServiceChanges,
   type NodeService,
   type TimelineEvent,
 } from '../../../base/model/index.ts';
-import { type HasSuccessor, hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
+import { hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
 import { useSuccessors } from '../../data/replacements.ts';

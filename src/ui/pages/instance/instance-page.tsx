@@ -1,7 +1,7 @@
 /** The page for one service instance on any node, with its checks, tags, metadata and maintenance controls. */
 import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
-import { type CheckServiceNode, readServiceMeta } from '../../../base/model/index.ts';
+import { type CheckServiceNode, nodeMaintenanceIn, readServiceMeta } from '../../../base/model/index.ts';
 import {
   containerOfInstance,
   count,
@@ -13,7 +13,6 @@ import {
   isDiscoverable,
   isNodeDown,
   serverServiceId,
-  nodeMaintenanceIn,
   shownStateOf,
   withCheckDetails,
 } from '../../../views/index.ts';

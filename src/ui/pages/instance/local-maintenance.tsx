@@ -10,6 +10,7 @@ import {
   type HealthCheck,
   type NodeService,
   serviceMaintenanceCheckPrefix,
+  serviceMaintenanceIn,
   splitMaintenanceNotes,
 } from '../../../base/model/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
@@ -21,7 +22,7 @@ import { useLive } from '../../data/live-query.ts';
 import { useCanWrite } from '../../data/permissions.ts';
 import { containerIdOf } from '../catalog/instance-accessors.ts';
 import { drainHelp, maintenanceHelp, ReasonField } from './reason-field.tsx';
-import { formatList, serviceMaintenanceIn } from '../../../views/index.ts';
+import { formatList } from '../../../views/index.ts';
 
 async function setMaintenance(id: string, enable: boolean, reason = ''): Promise<void> {
   const query = new URLSearchParams({ enable: String(enable), reason });

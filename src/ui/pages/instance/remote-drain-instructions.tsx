@@ -5,8 +5,8 @@
  */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { CheckServiceNode } from '../../../base/model/index.ts';
-import { isConsulMember, serviceMaintenanceIn, commandLine } from '../../../views/index.ts';
+import { type CheckServiceNode, serviceMaintenanceIn } from '../../../base/model/index.ts';
+import { isConsulMember, commandLine } from '../../../views/index.ts';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { useMembers } from '../../data/members.ts';
 import { containerIdOf, containerNameOf } from '../catalog/instance-accessors.ts';

@@ -1,7 +1,7 @@
 /** The page for another node. With the node's report it looks like the page of this host, and otherwise shows the catalog. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Member, NodeInfo, NodeService, ReceivedHostReport } from '../../../base/model/index.ts';
+import type { HasSuccessor, Member, NodeInfo, NodeService, ReceivedHostReport } from '../../../base/model/index.ts';
 import {
   bySeverity,
   checksByService,
@@ -9,7 +9,6 @@ import {
   describeReportAge,
   type DisplayedHealth,
   type Finding,
-  type HasSuccessor,
   healthOf,
   hostFindings,
   hostPort,

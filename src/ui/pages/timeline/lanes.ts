@@ -4,6 +4,7 @@ import {
   type ContainerExit,
   type DetailedCheck,
   type HealthCheck,
+  maintenanceOf,
   portWaitNamed,
   type TimelineEvent,
 } from '../../../base/model/index.ts';
@@ -15,7 +16,6 @@ import {
   stateOf,
   worstOf,
   isStopNote,
-  maintenanceOf,
   marksFailure,
   stopPeriodsOf,
   groupBy,

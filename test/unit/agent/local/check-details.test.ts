@@ -2,8 +2,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { createLocalBackend } from '../../../../src/agent/local/registrator-backend.ts';
 import { type DockerEngine, EngineError } from '../../../../src/base/interfaces/index.ts';
-import type { ServiceDefinition } from '../../../../src/base/model/index.ts';
-import { hasFailed, healthOf, withCheckDetails } from '../../../../src/views/index.ts';
+import { hasFailed, type ServiceDefinition } from '../../../../src/base/model/index.ts';
+import { healthOf, withCheckDetails } from '../../../../src/views/index.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { api, build } from './registry-with-server.ts';

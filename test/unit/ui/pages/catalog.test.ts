@@ -1,9 +1,9 @@
 // Tests the logic that the service, instance and node pages share.
 import { expect, test } from 'vitest';
-import { drainReason, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
+import { drainReason, type HealthCheck, maintenanceOf, type NodeService } from '../../../../src/base/model/index.ts';
 import { type HeldRow, holdOrder, removedRowsMax } from '../../../../src/ui/pages/catalog/stable-row-order.ts';
 import { serviceUrl } from '../../../../src/ui/pages/catalog/service-url.ts';
-import { healthOf, maintenanceOf } from '../../../../src/views/index.ts';
+import { healthOf } from '../../../../src/views/index.ts';
 
 const check = (fields: Partial<HealthCheck>): HealthCheck =>
   ({ CheckID: 'c', ServiceID: 'web', Status: 'passing', Notes: '', Output: '', Type: '', ...fields }) as HealthCheck;

@@ -1,8 +1,9 @@
 // Draws the timeline that the real registrator and checks produce for a container that waits for its port.
 import { expect, test } from 'vitest';
 import { Timeline } from '../../../../src/agent/local/timeline.ts';
+import { lastServiceChanges } from '../../../../src/base/model/index.ts';
 import { lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
-import { lastServiceChanges, stateOfEvent } from '../../../../src/views/index.ts';
+import { stateOfEvent } from '../../../../src/views/index.ts';
 import { type AgentOnHost, agentOnHost } from '../../../helpers/components/agent-on-host.ts';
 import type { FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 
