@@ -1,4 +1,10 @@
-export { AgentClient, AgentConnectionError, type ClientQuery, UnexpectedResponseError } from './agent-client.ts';
+export {
+  AgentClient,
+  AgentConnectionError,
+  type ClientQuery,
+  orMissing,
+  UnexpectedResponseError,
+} from './agent-client.ts';
 export { listCaFiles } from './ca-directory.ts';
 export { type ClientFlags, type ClientOptions, goFileError, resolveClientOptions } from './client-options.ts';
 export { goNetError } from './go-net-error.ts';

@@ -1,5 +1,5 @@
 /** Reads the catalog and the hosts' reports, either of the whole datacenter or of one name. */
-import type { AgentClient, ClientQuery } from '../../api-client/index.ts';
+import { type AgentClient, type ClientQuery, orMissing } from '../../api-client/index.ts';
 import { parseGoJson } from '../../base/codec/index.ts';
 import { messageOf } from '../../base/lib/index.ts';
 import {
@@ -13,7 +13,6 @@ import {
   reportAbout,
 } from '../../base/model/index.ts';
 import { checksByService, describeIncompleteReports, type Instance, withReportedChecks } from '../../views/index.ts';
-import { orMissing } from '../host-view/index.ts';
 
 /** The time limit for the reports, in ms. They need a leader, and the commands must stay useful without one. */
 const reportsTimeoutMs = 15_000;

@@ -2,12 +2,12 @@
  * Keeps the data of `top` up to date. Endpoints that support it are watched with blocking queries. The others are
  * polled periodically and whenever a blocking query returns. Requests to an unreachable agent are retried indefinitely.
  */
-import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+import { type AgentClient, orMissing, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../base/interfaces/index.ts';
 import type { HealthCheck, HostReportsView, Member, ReceivedHostReport } from '../../base/model/index.ts';
 import { checkDetailsIn, failingContainersIn, readChangedReports } from '../../views/index.ts';
-import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
+import { type Host, type HostResponses, hostOf } from '../host-view/index.ts';
 import { fetchReplacementReports } from '../shared/services/replacement-tasks.ts';
 import type { Cluster } from './listings.ts';
 

@@ -1,4 +1,5 @@
 /** The `acl auth-method` commands manage the identity providers that are trusted for logins. */
+import { orMissing } from '../../../api-client/index.ts';
 import { decodePem, formatGoDurationMs } from '../../../base/codec/index.ts';
 import { messageOf } from '../../../base/lib/index.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../../command.ts';
@@ -10,7 +11,6 @@ import {
   type AclMeta,
   field,
   metaFields,
-  orMissing,
   printAclResult,
   aclOutputFlags,
 } from '../../shared/security/acl.ts';

@@ -1,4 +1,5 @@
 /** The `acl binding-rule` commands manage the rules that grant permissions to logins through an auth method. */
+import { orMissing } from '../../../api-client/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../../command.ts';
 import { wantsJson } from '../../shared-flags.ts';
 import {
@@ -8,7 +9,6 @@ import {
   field,
   idFromPrefix,
   metaFields,
-  orMissing,
   printAclResult,
   aclOutputFlags,
 } from '../../shared/security/acl.ts';

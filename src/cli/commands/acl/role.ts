@@ -1,4 +1,5 @@
 /** The `acl role` commands manage named sets of policies and identities. */
+import { orMissing } from '../../../api-client/index.ts';
 import { attempt, CliError, command, type FlagSpecs } from '../../command.ts';
 import { wantsJson } from '../../shared-flags.ts';
 import {
@@ -14,7 +15,6 @@ import {
   links,
   metaFields,
   nodeIdentities,
-  orMissing,
   serviceIdentities,
   printAclResult,
   aclOutputFlags,

@@ -1,8 +1,7 @@
-import type { AgentClient } from '../../../api-client/index.ts';
+import { type AgentClient, orMissing } from '../../../api-client/index.ts';
 import { attempt, CliError, type CliIo, command } from '../../command.ts';
 import { loadText } from '../../input.ts';
 import { namespaceFlag, serverFlags, uint64Flag } from '../../shared-flags.ts';
-import { orMissing } from '../../shared/security/acl.ts';
 import { readConfigEntry } from './write.ts';
 
 export const configDelete = command({

@@ -1,5 +1,5 @@
 /** Reads what the local agent and the catalog know about a name. */
-import type { AgentClient } from '../../../api-client/index.ts';
+import { type AgentClient, orMissing } from '../../../api-client/index.ts';
 import { ipFamily, messageOf } from '../../../base/lib/index.ts';
 import {
   baseNameOf,
@@ -10,7 +10,7 @@ import {
 } from '../../../base/model/index.ts';
 import { containerOfInstance } from '../../../views/index.ts';
 import { fetchName, type NamedCluster } from '../../cluster-view/index.ts';
-import { type Host, orMissing, ownReport } from '../../host-view/index.ts';
+import { type Host, ownReport } from '../../host-view/index.ts';
 import { suggestion } from '../../typo-suggestion.ts';
 import type { Lookup, ProbeSystem } from '../probe/system.ts';
 import { type CalledName, dnsNameOf, isBareName } from './called-name.ts';

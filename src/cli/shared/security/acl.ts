@@ -429,13 +429,3 @@ export async function translateRules(agent: AgentClient, rules: string): Promise
     throw new Error(error.text.replace(/^Bad request: /, ''), { cause: error });
   }
 }
-
-/** Resolves to the response, or to undefined for a 404. */
-export async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
-  try {
-    return await request;
-  } catch (error) {
-    if (error instanceof UnexpectedResponseError && error.status === 404) return undefined;
-    throw error;
-  }
-}
