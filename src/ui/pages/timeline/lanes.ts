@@ -81,7 +81,7 @@ export function lanesOf(
       id: `container ${name}`,
       service: exits.findLast(({ container }) => container === name)?.services.join(', ') ?? '',
       instance: name,
-      segments: runSegments(own),
+      segments: periodsAfter('started', own).map((period): Segment => ({ ...period, state: 'unchecked' })),
       ...failuresOf(own),
     }));
   return [...ofServices, ...ofContainers];
@@ -98,10 +98,10 @@ function failuresOf(events: readonly TimelineEvent[]): Pick<Lane, 'loops' | 'cra
   return { loops, crashes: events.filter((event) => marksFailure(event) && !isInLoop(event)) };
 }
 
-/** Returns the periods in which a container ran. @param events Its starts and exits. */
-function runSegments(events: readonly TimelineEvent[]): readonly Segment[] {
-  return events.flatMap(({ kind, at }, index): Segment[] =>
-    kind === 'started' ? [{ state: 'unchecked', from: at, to: events[index + 1]?.at ?? openEnd }] : [],
+/** Returns the time from each event of this kind to the next event of any kind. */
+function periodsAfter(wanted: TimelineEvent['kind'], events: readonly TimelineEvent[] = []): readonly TimeRange[] {
+  return events.flatMap(({ kind, at }, index) =>
+    kind === wanted ? { from: at, to: events[index + 1]?.at ?? openEnd } : [],
   );
 }
 
@@ -121,7 +121,8 @@ function serviceLanes(
     all.at(-1)!.push(event);
   }
   const stops = stopPeriodsOf(events);
-  const pauses = pausePeriodsOf(events);
+  const ofContainers = events.filter(({ kind }) => ['paused', 'resumed', 'started', 'ended'].includes(kind));
+  const byContainer = groupBy(ofContainers, ({ container }) => container);
   const checksOf = checksByService(checks.filter((check) => maintenanceOf(check) === undefined));
   const ofNode = events.filter(({ serviceId }) => serviceId === '');
   const nodeMaintenance = maintenancePeriods(ofNode);
@@ -135,7 +136,7 @@ function serviceLanes(
       const isCurrent = next === undefined && !own.some(({ kind }) => kind === 'gone');
       // The first events lack the container's name if the agent has not seen its start.
       const owner = own.find((event) => event.container !== '')?.container ?? '';
-      const ownPauses = pauses.get(owner) ?? [];
+      const ownPauses = periodsAfter('paused', byContainer.get(owner));
       const health = segmentsOf(own, isCurrent ? checksOf(id) : [], index === 0 ? oldestMs : own[0]!.at, ownPauses).map(
         // A registration whose end was dropped is drawn up to its last event.
         (segment) => (next !== undefined && segment.to === openEnd ? { ...segment, to: own.at(-1)!.at } : segment),
@@ -215,17 +216,6 @@ function combinedState(states: readonly CheckState[]): LaneState {
   if (prevailing !== undefined) return prevailing;
   if (states.includes('port-failing')) return states.includes('healthcheck-starting') ? 'pending' : 'critical';
   return states.includes('port-starting') ? 'pending' : (firstOf('warning', 'pending', 'passing') ?? 'pending');
-}
-
-/** Returns the pauses of each container, by its name. */
-function pausePeriodsOf(events: readonly TimelineEvent[]): ReadonlyMap<string, readonly TimeRange[]> {
-  const ofContainers = events.filter(({ kind }) => ['paused', 'resumed', 'started', 'ended'].includes(kind));
-  return new Map(
-    [...groupBy(ofContainers, ({ container }) => container)].map(([name, own]) => [
-      name,
-      own.flatMap(({ kind, at }, index) => (kind === 'paused' ? { from: at, to: own[index + 1]?.at ?? openEnd } : [])),
-    ]),
-  );
 }
 
 /** @param events The events of one registration, or of the node. */
