@@ -37,6 +37,8 @@ const folder = mkdtempSync(join(tmpdir(), 'portolan-mutation-'));
 const results = join(folder, 'results');
 const options = {
   watch: false,
+  // A cached module would lack the mutants of this run, or have those of an earlier one.
+  fsModuleCache: false,
   reporters: ['dot'],
   fileParallelism: false,
   // A mutant may reject a promise that no test awaits.
