@@ -53,4 +53,33 @@ describe('the backend cache', () => {
     await cache.refresh(async () => new Map([[registered.id, { ...registered, ...change }]]));
     expect(cache.isUpToDate(service!)).toBe(false);
   });
+
+  test('a service is not up to date if it lacks a check, or an API client has changed a tag or a metadata value', async () => {
+    const labels = { SERVICE_TAGS: 'a,b', SERVICE_TEAM: 'shop', SERVICE_CHECK_TCP: 'true' };
+    const [desired] = map({ publish: { '80': ['8080'] }, labels }).services;
+    const cache = new BackendCache();
+    cache.registered(desired!.definition);
+    const written = cache.get(desired!.id)!;
+    const isUpToDate = async (change: Partial<RegisteredService>, enableTagOverride = false): Promise<boolean> => {
+      await cache.refresh(async () => new Map([[written.id, { ...written, ...change }]]));
+      return cache.isUpToDate({ ...desired!, definition: { ...desired!.definition, enableTagOverride } });
+    };
+    const { team: _, ...withoutTeam } = written.meta;
+    expect(await isUpToDate({})).toBe(true);
+    expect(await isUpToDate({ tags: ['c'] }, true)).toBe(true);
+    for (const tags of [['a'], ['a', 'c']]) expect(await isUpToDate({ tags })).toBe(false);
+    for (const meta of [withoutTeam, { ...withoutTeam, team: 'blog' }]) expect(await isUpToDate({ meta })).toBe(false);
+    expect(await isUpToDate({ checks: new Map() })).toBe(false);
+  });
+
+  test('a service that another owner has replaced no longer belongs to its container, even in an older list', async () => {
+    const cache = new BackendCache();
+    cache.registered(definition);
+    await cache.refresh(async () => {
+      cache.recordForeign({ ...registered, meta: {} });
+      expect(cache.owners(engines)).toEqual([]);
+      return new Map([[definition.id, registered]]);
+    });
+    expect(cache.owners(engines)).toEqual([]);
+  });
 });

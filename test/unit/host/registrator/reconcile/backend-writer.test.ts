@@ -1,5 +1,6 @@
 // Tests which check results and foreign services survive a write.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { drainReason } from '../../../../../src/base/model/index.ts';
 import { host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
@@ -62,4 +63,68 @@ test('a service that is already deregistered causes no problem when its containe
   h.engine.die(id);
   await h.settle();
   expect(h.registrator.status()).toMatchObject({ services: [], problems: [] });
+});
+
+test.each([
+  ['an earlier run', 1, -1_000],
+  ['the current run', 0, 1_000],
+])('a drain of %s is ended %i times', async (_, count, offsetMs) => {
+  const { h, id } = await setUp();
+  const endDrain = vi.fn<() => Promise<void>>(async () => {});
+  Object.assign(h.backend, { endDrain });
+  const maintenanceReason = drainReason(Date.parse(h.engine.inspectNow(id).State!.StartedAt!) + offsetMs);
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, maintenanceReason });
+  h.registrator.reconcile();
+  await h.settle();
+  expect(endDrain).toHaveBeenCalledTimes(count);
+});
+
+test("a service is not written over another host's key", async () => {
+  const h = await host();
+  Object.assign(h.backend, { foreignKey: async () => ({ key: 'services/web/shop', hasSameValue: false }) });
+  h.run('web', { labels: { SERVICE_ID: 'shop' } });
+  await h.settle();
+  expect(h.ids).toEqual([]);
+  expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining('services/web/shop') }]);
+});
+
+test('after a rename, each of two services on one port keeps the status of its own check', async () => {
+  const h = await host();
+  const id = h.run('web', { labels: { SERVICE_NAME: 'shop', SERVICE_ALIAS: 'www', SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  await h.backend.setCheckStatus(`service:${web}`, 'passing', '');
+  await h.backend.setCheckStatus(`service:${web}:www`, 'warning', '');
+  h.backend.latency = () => 1;
+  h.engine.rename(id, 'new');
+  await h.settle();
+  const statuses = h.ids.map((each) => h.backend.services.get(each)!.checks.get(`service:${each}`)?.status);
+  expect(statuses).toEqual(['passing', 'warning']);
+});
+
+test("a container that takes over a service ID does not inherit the result of its predecessor's check", async () => {
+  const h = await host({ deregister: { kind: 'never' } });
+  const labels = { SERVICE_ID: 'shop', SERVICE_CHECK_1_TTL: '1h', SERVICE_CHECK_1_INITIAL_STATUS: 'warning' };
+  const old = h.run('old', { labels });
+  await h.settle();
+  await h.backend.setCheckStatus('service:shop:1', 'passing', '');
+  h.engine.die(old, 3);
+  await h.settle();
+  h.run('new', { labels });
+  await h.settle();
+  expect(h.check('shop', '1')?.status).toBe('warning');
+});
+
+test("a paused container whose state check gets its other ID keeps its HEALTHCHECK's mirror", async () => {
+  const { h, id } = await setUp();
+  h.backend.addForeign('other', 'other');
+  const checks = new Map([[`service:${web}:container`, { status: 'passing', output: '', type: 'ttl' }]]);
+  h.backend.services.set('other', { ...h.backend.services.get('other')!, checks });
+  h.backend.latency = () => 1;
+  h.engine.pause(id);
+  await h.settle();
+  expect(Object.fromEntries(h.backend.services.get(web)!.checks)).toMatchObject({
+    [`portolan-container-state:${web}`]: { status: 'critical', output: expect.stringContaining('paused') },
+    [`service:${web}:health`]: { type: 'ttl' },
+    [`service:${web}:1`]: { status: 'passing' },
+  });
 });

@@ -336,6 +336,41 @@ describe('the list of container ports', () => {
     expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], []]);
   });
 
+  test('an entry ends with an exit that no event has reported', async () => {
+    const host = await new HostWithTable().startAgent({ deregister: { kind: 'never' } });
+    await host.start('db', unpublished);
+    host.engine.silently(() => host.engine.die('db', 1));
+    host.registrator.reconcile();
+    await host.settle();
+    expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], []]);
+  });
+
+  test('a service that is kept as critical has no entry', async () => {
+    const host = await new HostWithTable().startAgent({ deregister: { kind: 'keep-critical', keepMs: 30_000 } });
+    await host.start('db', unpublished);
+    host.engine.die('db', 1);
+    await host.settle();
+    expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], []]);
+  });
+
+  test('a container whose service ID is in use gets no entry, even with the same service name', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('first', { labels: { SERVICE_NAME: 'web', SERVICE_ID: 'shared' } });
+    await host.start('second', { labels: { SERVICE_NAME: 'web', SERVICE_ID: 'shared' } });
+    expect(host.ports).toMatchObject([{ serviceId: 'shared', address: '172.17.0.2' }]);
+  });
+
+  test('after a rename, the former ID keeps its entry until the new one is registered', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    host.backend.latency = () => 100;
+    host.engine.rename('db', 'new');
+    await host.settle(50);
+    expect(host.listed.toSorted()).toEqual(['reghost:db:5432', 'reghost:new:5432']);
+    await host.settle(2_000);
+    expect(host.listed).toEqual(['reghost:new:5432']);
+  });
+
   test('it omits addresses from labels that lead elsewhere, and IDs that another service has', async () => {
     const host = await new HostWithTable().startAgent();
     host.backend.addForeign('taken', 'other');

@@ -103,6 +103,11 @@ test('keep-critical does not keep a container that was never seen running', () =
   expect(verdictAfter([0, inspectWith({ Status: 'created', Running: false })]).kind).toBe('absent');
 });
 
+test('keep-critical ends for a removed container, whose exit time Docker no longer reports', () => {
+  expect(verdictAfter([0, running(0)], [1, undefined], [30, undefined]).kind).toBe('kept');
+  expect(verdictAfter([0, running(0)], [1, undefined], [31, undefined]).kind).toBe('absent');
+});
+
 const restarting = (startedAt: number, restarts: number): ContainerInspect =>
   inspectWith(
     {
@@ -150,4 +155,10 @@ test('a threshold of 0 disables the detection of restart loops', () => {
   const args = [restarting(0, 9), optionsOf({ flapCount: 0 }), 10_000, epochMs + 10_000] as const;
   lifecycle.observe(...args);
   expect(lifecycle.decide(...args)).toEqual({ kind: 'absent' });
+});
+
+test('a container that waits for a restart is inspected again only if it may be in a loop', () => {
+  const recheckMs = (restarts: number): number | undefined =>
+    new ContainerLifecycle().decide(restarting(0, restarts), optionsOf({ flapCount: 3 }), 0, epochMs).recheckMs;
+  expect([recheckMs(2), recheckMs(3)]).toEqual([undefined, 1000]);
 });

@@ -1,5 +1,5 @@
 // Tests what the steps of a restarted registrator recover from the registered services.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { TaskAddress } from '../../../../../src/base/interfaces/index.ts';
 import { silentLogger } from '../../../../helpers/components/registrator.ts';
 import { Host, host } from './simulated-host.ts';
@@ -55,4 +55,65 @@ test('with delayed registration, a restarted registrator keeps only containers t
   h.boot({ delayUntilHealthy: true });
   await h.settle();
   expect(h.ids).toEqual(['reghost:failing:80']);
+});
+
+test('the explanation has the state that the check of a running container reports', async () => {
+  const h = await host({ flapCount: 3 });
+  const id = h.run('web', { labels: { SERVICE_ALIAS: 'www' } });
+  const stateAfter = async (change: () => void): Promise<unknown> => {
+    change();
+    await h.settle();
+    return h.registrator.trackedContainers()[0]!.reportedState;
+  };
+  expect(await stateAfter(() => {})).toBeUndefined();
+  expect(await stateAfter(() => h.engine.pause(id))).toBe('paused');
+  expect(await stateAfter(() => h.engine.unpause(id))).toBeUndefined();
+  expect(await stateAfter(() => h.engine.kill(id, 15))).toBe('stopping');
+  for (let round = 0; round < 2; round++) {
+    await stateAfter(() => h.engine.dieRestarting(id));
+    await stateAfter(() => h.engine.startAgain(id));
+  }
+  expect(await stateAfter(() => {})).toBe('restart-loop');
+});
+
+test('a container is tested for a shell once, and only if it has a command to wrap', async () => {
+  const h = await host({ wrapsCommands: true });
+  const hasShell = vi.fn<() => Promise<boolean>>(async () => true);
+  Object.assign(h.engine, { hasShell });
+  h.run('plain', { labels: { SERVICE_CHECK_TCP: 'true' } });
+  const labels = { SERVICE_80_CHECK_DOCKER: '/probe', SERVICE_80_CHECK_2_TTL: '1h' };
+  h.run('web', { labels, published: { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] } });
+  await h.settle();
+  expect(h.backend.definitions.get('reghost:web:80')!.checks![0]!.scriptArgs![0]).toBe('/bin/sh');
+  await h.settle(70_000);
+  expect(h.backend.writes.filter((write) => write === 'register reghost:web:80')).toHaveLength(1);
+  expect(hasShell).toHaveBeenCalledOnce();
+});
+
+test('a task that ECS has decided to stop is critical before its signal', async () => {
+  const h = new Host();
+  const id = h.run('web', { labels: { 'com.amazonaws.ecs.task-arn': 'arn:task/a' } });
+  const stopping: string[] = [];
+  const ecsAgent = {
+    zone: async () => undefined,
+    taskAddress: async () => undefined,
+    stoppingContainers: async () => new Set(stopping),
+  };
+  h.boot({}, silentLogger, { ecsAgent });
+  await h.settle();
+  stopping.push(id);
+  await h.settle(1100);
+  expect(h.check(h.ids[0]!, 'container')?.status).toBe('critical');
+});
+
+test('a stopping container stays critical after a restart of the registrator', async () => {
+  const h = await host();
+  const id = h.run('web');
+  await h.settle();
+  h.engine.kill(id, 15);
+  await h.settle();
+  await h.registrator.stop('leave-services');
+  h.boot();
+  await h.settle();
+  expect(h.check('reghost:web:80', 'container')?.status).toBe('critical');
 });

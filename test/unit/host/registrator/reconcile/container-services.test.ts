@@ -1,8 +1,8 @@
 // Tests who gets a contested service ID, and what a container leaves behind.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ownershipOf } from '../../../../../src/host/registrator/index.ts';
 import { ownershipMeta } from '../../../../../src/host/registrator/mapping/ownership-metadata.ts';
-import { recordingLogger } from '../../../../helpers/logger.ts';
+import { recordingLogger, silentLogger } from '../../../../helpers/logger.ts';
 import { Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
@@ -95,4 +95,52 @@ test("an agent that denies the family's alias of an ECS task causes one warning 
   expect(lines.filter((line) => /^(?:WARN|ERROR)/.test(line))).toEqual([
     expect.stringContaining('the alias shop is not registered'),
   ]);
+});
+
+test("a container takes the ID of its check from another one's check, and other services stay", async () => {
+  const h = await host({ resyncMs: 3_600_000 });
+  h.run('other', { labels: { SERVICE_ID: `${web}:health`, SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  h.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+  await h.settle(6000);
+  h.run('shop', { labels: { SERVICE_ID: 'shop' } });
+  await h.settle();
+  expect(h.ids).toEqual([web, 'shop']);
+  expect(h.registrator.status().problems).toMatchObject([{ container: 'other' }]);
+});
+
+test('an additional engine reports a conflict of SERVICE_ID, and keeps the default IDs of the other ports', async () => {
+  const h = await host({ isAdditionalEngine: true });
+  h.backend.addForeign('shop', 'foreign');
+  h.run('web', {
+    published: { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] },
+    labels: { SERVICE_81_ID: 'shop' },
+  });
+  await h.settle(1000);
+  expect(h.ids).toEqual([web, 'shop']);
+});
+
+test('a denied registration of an ordinary service is repeated, and is not described as an alias', async () => {
+  const h = await host({ resyncMs: 3_600_000 });
+  h.backend.refuse = () => 'Permission denied';
+  h.run('web');
+  await h.settle();
+  expect(JSON.stringify(h.registrator.status().problems)).not.toContain('alias');
+  h.backend.refuse = () => undefined;
+  await h.settle(5000);
+  expect(h.ids).toEqual([web]);
+});
+
+test('a first engine that takes its default ID from another engine asks that one to register again', async () => {
+  const h = new Host();
+  const onServiceTakenOver = vi.fn<() => void>();
+  h.backend.addForeign(web, 'web');
+  const meta = ownershipMeta({ engine: 'second', container: 'a', port: '80/tcp' });
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, meta });
+  const id = h.run('web');
+  h.boot({}, silentLogger, { onServiceTakenOver });
+  await h.settle();
+  h.engine.pause(id);
+  await h.settle();
+  expect(onServiceTakenOver).toHaveBeenCalledOnce();
 });

@@ -51,11 +51,39 @@ test('a daemon that is listed twice is reported, and its services are registered
 test("two separate registrators stop removing each other's services", async () => {
   const h = new Host();
   const { engine } = cloneOf(h, 'db');
-  h.boot({ resyncMs: 1_000 });
+  const first = h.boot({ resyncMs: 1_000 });
   await h.settle(500);
-  h.boot({ resyncMs: 1_000 }, silentLogger, { engine });
+  const second = h.boot({ resyncMs: 1_000 }, silentLogger, { engine });
   await h.settle(4_000);
   h.backend.log.length = 0;
   await h.settle(20_000);
   expect([h.ids, h.backend.writes]).toEqual([['reghost:db:80', 'reghost:web:80'], []]);
+  expect([first, second].flatMap((each) => each.status().problems)).toContainEqual({
+    container: '',
+    text: expect.stringContaining('another registrator uses the same engine ID'),
+  });
+});
+
+test('an engine that hangs delays the next one by at most 5 s, and only once', async () => {
+  const h = new Host();
+  const { engine } = cloneOf(h, 'db');
+  h.engine.latencyMs = 20_000;
+  const first = h.boot();
+  const second = h.boot({ isAdditionalEngine: true }, silentLogger, { engine, earlierRegistrators: [first] });
+  await h.settle(5_100);
+  expect(h.ids).toEqual(['reghost:db:80']);
+  h.backend.services.clear();
+  second.reconcile();
+  await h.settle();
+  expect(h.ids).toEqual(['reghost:db:80']);
+});
+
+test('two daemons with one ID are not taken for the same daemon while the second has no container', async () => {
+  const h = new Host();
+  const { engine, container } = cloneOf(h, 'db');
+  engine.remove(container);
+  const second = h.boot({ isAdditionalEngine: true }, silentLogger, { engine, earlierRegistrators: [h.boot()] });
+  await h.settle(1_000);
+  expect([h.ids, deregistrations(h)]).toEqual([['reghost:web:80'], []]);
+  expect(second.status().problems).toMatchObject([{ text: expect.stringContaining('has the same engine ID') }]);
 });

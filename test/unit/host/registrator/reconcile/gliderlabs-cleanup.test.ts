@@ -5,6 +5,7 @@ test.each([
   ['a duplicate under another host name is removed', {}, false],
   ['a stale UDP service of this host is removed', { id: 'reghost:gone:53:udp' }, false],
   ['a service from a file stays', { id: 'reghost:gone:80', isFromFile: true }, true],
+  ['a service from the API stays', { id: 'billing' }, true],
   ['a service with another name stays', { name: 'other' }, true],
   ['a service with another address stays', { address: '10.9.0.5' }, true],
   ['a service with another port stays', { port: 1 }, true],

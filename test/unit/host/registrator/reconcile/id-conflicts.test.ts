@@ -82,3 +82,17 @@ test('the command in the note about a conflict escapes the control characters of
     String.raw`run "portolan services deregister -id=a$'\x0d'b"`,
   );
 });
+
+test.each<[Partial<IdOwners>, RegExp]>([
+  [{ service: registered({ isFromFile: true }) }, /by a service from a configuration file; .* on the container$/],
+  [{ service: registered(ownedBy('b', 'b')) }, /by a container on another Docker daemon; .*, or run /],
+  [{ caseVariants: [registered({ id: 'WEB-1' })] }, /differs only in case from the ID of service WEB-1;/],
+  [{ checks: new Map([[checkId, '']]) }, /by the node;/],
+  [{ checks: new Map([[checkId, 'db']]) }, /by service db;/],
+])('the note about a conflict names the owner, and a command only if it can help (%#)', (holders, note) => {
+  expect(conflictOf(desired, { service: undefined, checks: new Map(), ...holders }, writer)).toMatch(note);
+});
+
+test('a key that does not exist is no conflict', () => {
+  expect(keyConflictOf(desired, undefined)).toBeUndefined();
+});

@@ -2,18 +2,22 @@
 // services.
 import { expect, test } from 'vitest';
 import { createRegistrator, type RegistratorOptions } from '../../../../../src/host/registrator/index.ts';
+import { ownershipMeta } from '../../../../../src/host/registrator/mapping/ownership-metadata.ts';
 import { FakeEngine } from '../../../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 import { FakeBackend, optionsOf, silentLogger } from '../../../../helpers/components/registrator.ts';
 import { silentMetrics } from '../../../../helpers/metrics.ts';
+import { Host } from './simulated-host.ts';
 
 const randomId = '3f2b6c1e-8a4d-4c0f-9b7e-5d1a2c3e4f60';
+const never = { kind: 'never' } as const;
 
 test.each([
   { container: 'stopped', engine: 'Podman Engine', options: {}, remaining: 0 },
   { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true }, remaining: 0 },
   { container: 'removed', engine: 'Podman Engine', options: {}, remaining: 1 },
+  { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true, deregister: never }, remaining: 1 },
   { container: 'removed', engine: 'Engine', options: { isOnlyEngine: true }, remaining: 1 },
 ])(
   'after the upgrade, a $container container on $engine with $options leaves $remaining services registered',
@@ -46,3 +50,22 @@ test.each([
     expect(backend.services.size).toBe(row.remaining);
   },
 );
+
+test.each([
+  ['whose ID is no UUID', 'OTHER', false],
+  ['whose ID is a UUID, once the upgrade is complete', randomId, true],
+])('Podman keeps the services of another engine %s', async (_, engine, isUpgraded) => {
+  const h = new Host();
+  h.engine.version = () => Promise.resolve({ Components: [{ Name: 'Podman Engine' }] });
+  h.run('web');
+  const earlier = h.boot({ isOnlyEngine: true });
+  await h.settle();
+  await earlier.stop(isUpgraded ? 'leave-services' : 'deregister-all');
+  h.backend.addForeign('api', 'api');
+  h.backend.addForeign('db', 'db');
+  const meta = ownershipMeta({ engine, container: 'a', port: '80/tcp' });
+  h.backend.services.set('db', { ...h.backend.services.get('db')!, meta });
+  h.boot({ isOnlyEngine: true });
+  await h.settle();
+  expect(h.ids).toEqual(['api', 'db', 'reghost:web:80']);
+});

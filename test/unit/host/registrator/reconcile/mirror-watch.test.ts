@@ -101,3 +101,37 @@ test('Docker is asked before a mirror fails, and its answer prevails', async () 
   await made.settle(20_000);
   expect(mirror()).toEqual(verified);
 });
+
+test('a mirror fails if its process ends long after the last event, and the daemon hangs', async () => {
+  const { made, mirror, processStateOf } = await setUp();
+  await made.settle(20_000);
+  made.engine.latencyMs = 20_000;
+  processStateOf.mockResolvedValue('ended');
+  await made.settle(11_000);
+  expect(mirror()).toEqual(failed);
+  made.engine.latencyMs = 1;
+  await made.settle(30_000);
+});
+
+test.each([
+  ['healthy', 'running', 1],
+  ['healthy', 'ended', 2],
+  ['unhealthy', 'running', 0],
+  ['unhealthy', 'ended', 0],
+] as const)('during an outage, a %s mirror whose process is %s is written %i times', async (health, state, count) => {
+  const { made, container, processStateOf } = await setUp();
+  made.engine.setHealth(container, health);
+  await made.settle();
+  made.engine.down();
+  processStateOf.mockResolvedValue(state);
+  made.backend.log.length = 0;
+  await made.settle(30_000);
+  expect(made.backend.writes).toHaveLength(count);
+});
+
+test('a registrator that has stopped does not look at processes', async () => {
+  const { made, processStateOf } = await setUp();
+  await made.registrator.stop('leave-services');
+  await made.settle(20_000);
+  expect(processStateOf).not.toHaveBeenCalled();
+});

@@ -413,3 +413,76 @@ describe('the first run of a command', () => {
     expect(commands).toHaveLength(1);
   });
 });
+
+describe('a sidecar', () => {
+  const hostConfig = { CapAdd: ['NET_ADMIN'] };
+
+  test('ends the wait only if it has NET_ADMIN, and only in its own network', async () => {
+    const { host, start } = await setUp();
+    const id = start([]);
+    host.listeners.set(host.run(8081), []);
+    await host.clock.advance(1000);
+    host.engine.run({ name: 'logs', networkMode: `container:${id}` });
+    host.engine.run({ name: 'rules', networkMode: 'container:web-8081', hostConfig });
+    expect(await host.portsAfter(100)).toEqual([8081]);
+  });
+
+  test('with NET_ADMIN is found if it has exited while the agent was down', async () => {
+    const { host, start } = await setUp();
+    const networkMode = `container:${start([])}`;
+    await host.clock.advance(1000);
+    await host.restartRegistrator(() => {
+      host.engine.run({ name: 'logs', networkMode });
+      host.engine.die(host.engine.run({ name: 'rules', networkMode, hostConfig }));
+    });
+    expect(await host.portsAfter(1000)).toEqual([8080]);
+  });
+});
+
+test('a new container whose first read is slow is registered with the check within a second', async () => {
+  const { host, exec, start, checks } = await setUp();
+  exec.durationMs = 2500;
+  start([]);
+  expect(await host.portsAfter(1000)).toEqual([]);
+  expect(checks()).toMatchObject([{ Output: 'nothing in the container listens on port 80 yet' }]);
+});
+
+test('a closed port stays absent after docker rename', async () => {
+  const { host, start, states } = await setUp();
+  const id = start([], { labels: { SERVICE_ID: '' } });
+  await host.clock.advance(1000);
+  host.engine.rename(id, 'shop');
+  expect([await host.portsAfter(), states()]).toEqual([[], ['starting']]);
+});
+
+test('a second port that opens during the start period enters DNS within seconds', async () => {
+  const { host, start } = await setUp();
+  const id = start(open, {
+    published: twoPorts,
+    labels: { SERVICE_ID: '', SERVICE_80_NAME: 'web', SERVICE_81_NAME: 'web' },
+  });
+  expect(await host.portsAfter(1000)).toEqual([8080]);
+  host.listeners.set(id, [...open, '0.0.0.0:81']);
+  expect(await host.portsAfter(2000)).toEqual([8080, 8081]);
+});
+
+test.each([
+  ['bridge', '; it listens on 3000'],
+  ['host', ''],
+])('on the %s network, the output for a closed port ends with %j', async (networkMode, ending) => {
+  const { host, start, checks } = await setUp({ resyncMs: 3_600_000 });
+  start(['0.0.0.0:3000'], { networkMode, labels: { SERVICE_PORT: '80' } });
+  await host.clock.advance(60_100);
+  expect(checks()).toMatchObject([{ Output: `nothing in the container listens on port 80${ending}` }]);
+});
+
+test.each(['die', 'dieRestarting', 'remove'] as const)('Docker gets no further read after %s', async (command) => {
+  const { host, start } = await setUp();
+  const id = start([]);
+  await host.clock.advance(100);
+  host.engine[command](id);
+  await host.clock.advance(10);
+  const count = host.engine.requestCount('exec');
+  await host.clock.advance(10_000);
+  expect(host.engine.requestCount('exec')).toBe(count);
+});

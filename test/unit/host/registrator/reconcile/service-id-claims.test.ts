@@ -34,3 +34,10 @@ test('a claim stays confirmed for its holder, but is provisional again after a t
   expect(claims.isConfirmed('web')).toBe(false);
   expect(claims.setConfirmed('web', 'second', true)).toEqual(['third']);
 });
+
+test('only the holder confirms a claim, and a waiting container is told once', () => {
+  const claims = new ServiceIdClaims();
+  for (const container of ['first', 'second']) claims.take('web', container);
+  expect([claims.setConfirmed('web', 'second', true), claims.isConfirmed('web')]).toEqual([[], false]);
+  expect([true, true, false].map((value) => claims.setConfirmed('web', 'first', value))).toEqual([['second'], [], []]);
+});

@@ -102,4 +102,16 @@ describe('the next step', () => {
     const observation = observed(verdict, { inspect: inspectOf(unhealthy) });
     expect(planNextStep(observation, { mapping: map(web), ...outcome })).toEqual({ recheckMs, isReview });
   });
+
+  test("reads the output of a failing HEALTHCHECK although the service's alias has no mirror", () => {
+    const mapping = map({ ...unhealthy, labels: { SERVICE_ALIAS: 'www' } });
+    expect(planNextStep(observed(present, { inspect: inspectOf(unhealthy) }), { mapping }).recheckMs).toBe(7000);
+  });
+
+  test('reads the health of a worker again after a pause, because Docker sends no event for it', () => {
+    const State = { ...inspect.State, Health: { Status: 'healthy', wasPaused: true } };
+    expect(planNextStep(observed(present, { inspect: { ...inspect, State } }), { mapping: map({}) }).recheckMs).toBe(
+      30_000,
+    );
+  });
 });

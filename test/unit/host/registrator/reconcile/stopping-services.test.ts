@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { CatalogInstance } from '../../../../../src/host/registrator/index.ts';
 import {
   type LastInstances,
@@ -28,4 +28,29 @@ test.each<[string, string, (CatalogInstance[] | Error)[]]>([
   expect(result.mapping.services).toMatchObject(
     outcome === 'stay' ? [{ managed: [{ status: 'passing' }] }, { managed: [] }] : [],
   );
+});
+
+test('only the state check of a last instance passes, and its explanation says why', async () => {
+  const spec = { publish: { 80: ['8080'] }, health: 'unhealthy' } as const;
+  const stopping = new StoppingServices({
+    instancesOf: async () => [own],
+    isEnding: () => false,
+    logger: silentLogger,
+  });
+  const { mapping } = await stopping.adjust('own', map(spec, {}, { note: 'stopping' }), 'critical', undefined);
+  const { id, definition, managed, decisions } = mapping.services[0]!;
+  const state = `service:${id}:container`;
+  expect(definition.checks!.filter(({ status }) => status === 'passing')).toMatchObject([{ id: state }]);
+  expect(managed.filter(({ status }) => status === 'passing')).toMatchObject([{ checkId: state }]);
+  expect(decisions.filter(({ because }) => because.includes('no other instance'))).toMatchObject([
+    { what: `check ${state}`, value: 'passing' },
+  ]);
+});
+
+test('a service leaves if the first lookup has failed and the token cannot list the instances', async () => {
+  const instancesOf = vi.fn<() => Promise<CatalogInstance[]>>().mockRejectedValueOnce(failure).mockResolvedValue([]);
+  const stopping = new StoppingServices({ instancesOf, isEnding: () => false, logger: silentLogger });
+  const mapping = map({ publish: { 80: ['8080'] } }, {}, { note: 'stopping' });
+  const { lastInstances } = await stopping.adjust('own', mapping, 'deregister', undefined);
+  expect((await stopping.adjust('own', mapping, 'deregister', lastInstances)).mapping.services).toEqual([]);
 });

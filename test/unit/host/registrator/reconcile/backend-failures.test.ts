@@ -1,0 +1,119 @@
+// Tests that the registered services become correct again after the backend has refused or lost a request.
+import { expect, test, vi } from 'vitest';
+import type { ServiceDefinition } from '../../../../../src/base/model/index.ts';
+import { recordingLogger } from '../../../../helpers/logger.ts';
+import { Host, host } from './simulated-host.ts';
+
+const web = 'reghost:web:80';
+const healthcheck = { Test: ['CMD', 'true'] };
+const withoutResync = { resyncMs: 3_600_000 };
+const refusal = (statusCode: number, message: string): Error => Object.assign(new Error(message), { statusCode });
+
+test('a refused registration is repeated without waiting for a full reconciliation', async () => {
+  const h = await host(withoutResync);
+  h.backend.refuse = () => 'No cluster leader';
+  h.run('web');
+  await h.settle();
+  expect(h.registrator.status().backend.state).toBe('up');
+  h.backend.refuse = () => undefined;
+  await h.settle(5_000);
+  expect(h.ids).toEqual([web]);
+});
+
+test('a registration that gets no response is not repeated without its checks', async () => {
+  const h = await host();
+  vi.spyOn(h.backend, 'register').mockRejectedValueOnce(new Error('socket hang up'));
+  h.run('web', { labels: { SERVICE_CHECK_TCP: 'true' } });
+  await h.settle(5_000);
+  expect(h.backend.writes).toEqual([`register ${web}`]);
+  expect([...h.backend.services.get(web)!.checks.keys()]).toEqual([`service:${web}`]);
+});
+
+test('a check that was deregistered is registered again at the next change of its status', async () => {
+  const h = await host(withoutResync);
+  const id = h.run('web', { healthcheck });
+  await h.settle();
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, checks: new Map() });
+  h.engine.setHealth(id, 'healthy');
+  await h.settle(5_000);
+  expect(h.check(web, 'health')?.status).toBe('passing');
+});
+
+test('a retry after a restart does not reset the check of a service that was already written', async () => {
+  const h = await host(withoutResync);
+  const published = { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] };
+  const id = h.run('web', { published, labels: { SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  h.backend.refuse = ({ port }: ServiceDefinition) => (port === 8081 ? 'No cluster leader' : undefined);
+  h.engine.silently(() => h.engine.restart(id));
+  h.registrator.reconcile();
+  await h.settle();
+  await h.backend.setCheckStatus(`service:${web}`, 'passing', '');
+  await h.settle(5_000);
+  expect(h.backend.services.get(web)!.checks.get(`service:${web}`)?.status).toBe('passing');
+});
+
+test.each([
+  [404, 'Not found', 1],
+  [500, 'Unknown service "web"', 1],
+  [500, 'No cluster leader', 2],
+])('a deregistration with the response %i %s is sent %i times', async (status, message, count) => {
+  const h = await host(withoutResync);
+  const id = h.run('web');
+  await h.settle();
+  const deregister = vi.spyOn(h.backend, 'deregister').mockRejectedValueOnce(refusal(status, message));
+  h.engine.die(id);
+  await h.settle(5_000);
+  expect(deregister).toHaveBeenCalledTimes(count);
+});
+
+test.each([
+  [700, [], []],
+  [1_200, [web], [expect.stringMatching(/failed to deregister services.*services=1.*ECONNREFUSED/)]],
+])('at shutdown, an outage of %i ms leaves the services %j', async (outageMs, ids, errors) => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  h.run('web');
+  const registrator = h.boot({}, logger);
+  await h.settle();
+  h.backend.down = true;
+  const stopped = registrator.stop('deregister-all');
+  await h.settle(outageMs);
+  h.backend.down = false;
+  await h.settle(5_000);
+  await stopped;
+  expect([h.ids, lines.filter((line) => line.startsWith('ERROR'))]).toEqual([ids, errors]);
+});
+
+/** Registers a healthy container, and stops the engine. The mirror of its HEALTHCHECK is then marked within 5 s. */
+async function withEngineDown(): Promise<Host> {
+  const h = await host();
+  h.engine.setHealth(h.run('web', { healthcheck }), 'healthy');
+  await h.settle();
+  h.engine.down();
+  h.backend.log.length = 0;
+  return h;
+}
+
+test('while the engine is down, a failed update of a mirror is repeated', async () => {
+  const h = await withEngineDown();
+  vi.spyOn(h.backend, 'setCheckStatus').mockRejectedValueOnce(refusal(500, 'No cluster leader'));
+  await h.settle(20_000);
+  expect(h.backend.details.get(`service:${web}:health`)?.caveat?.kind).toBe('unverified');
+});
+
+test('while the engine is down, the check of a service that an API client has replaced is not updated', async () => {
+  const h = await withEngineDown();
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, meta: {} });
+  await h.settle(20_000);
+  expect(h.backend.writes).toEqual([]);
+});
+
+test('a service whose only command is refused keeps passing by its HEALTHCHECK', async () => {
+  const h = await host();
+  h.backend.refuse = ({ checks }) => (checks?.some((check) => check.scriptArgs) ? 'Scripts are disabled' : undefined);
+  h.engine.setHealth(h.run('web', { healthcheck, labels: { SERVICE_CHECK_DOCKER: '/probe' } }), 'healthy');
+  await h.settle(1_000);
+  expect([...h.backend.services.get(web)!.checks]).toMatchObject([[`service:${web}:health`, { status: 'passing' }]]);
+  expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining('without its commands,') }]);
+});

@@ -1,0 +1,111 @@
+// Tests that a service that stays registered after its container has ended does not count as healthy.
+import { expect, test, vi } from 'vitest';
+import { host } from './simulated-host.ts';
+
+const web = 'reghost:web:80';
+const never = { deregister: { kind: 'never' } } as const;
+const exited = { status: 'critical', output: 'the container has exited: exit code 3' };
+
+/** Runs a container whose check would keep passing for an hour after its exit. */
+async function setUp(options: Parameters<typeof host>[0] = never) {
+  const h = await host(options);
+  const id = h.run('web', { labels: { SERVICE_CHECK_TTL: '1h', SERVICE_CHECK_INITIAL_STATUS: 'passing' } });
+  await h.settle();
+  return { h, id };
+}
+
+test.each(['never', 'on-success'] as const)(
+  'with -deregister=%s, the service of a crashed container is critical until it runs again',
+  async (kind) => {
+    const { h, id } = await setUp({ deregister: { kind } });
+    h.engine.die(id, 3);
+    await h.settle();
+    expect(h.check(web, 'container')).toMatchObject(exited);
+    h.backend.log.length = 0;
+    await h.settle(70_000);
+    expect(h.backend.writes).toEqual([]);
+    h.engine.start(id);
+    await h.settle();
+    expect([...h.backend.services.get(web)!.checks.keys()]).toEqual([`service:${web}`]);
+  },
+);
+
+test('a service without a check stays as it is', async () => {
+  const h = await host(never);
+  const id = h.run('web');
+  await h.settle();
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.backend.writes).toEqual([`register ${web}`]);
+});
+
+test('a stopped container is still described as stopped after a full reconciliation', async () => {
+  const { h, id } = await setUp();
+  h.engine.kill(id, 15);
+  await h.settle();
+  h.engine.die(id, 143);
+  await h.settle(70_000);
+  expect(h.check(web, 'container')).toMatchObject({ status: 'critical', output: 'the container was stopped' });
+});
+
+test('a container that has ended while the registrator was down becomes critical', async () => {
+  const { h, id } = await setUp();
+  await h.registrator.stop('leave-services');
+  h.engine.remove(id);
+  h.boot(never);
+  await h.settle();
+  expect(h.check(web, 'container')).toMatchObject({ status: 'critical', output: 'the container is not running' });
+});
+
+test('that is tried again if the agent has refused the check', async () => {
+  const { h, id } = await setUp();
+  await h.registrator.stop('leave-services');
+  h.engine.remove(id);
+  vi.spyOn(h.backend, 'addCheck').mockRejectedValueOnce(Object.assign(new Error('No leader'), { statusCode: 500 }));
+  h.boot(never);
+  await h.settle(70_000);
+  expect(h.check(web, 'container')?.status).toBe('critical');
+});
+
+test('a service that an API client has replaced does not become critical', async () => {
+  const { h, id } = await setUp();
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, meta: {} });
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.check(web, 'container')).toBeUndefined();
+});
+
+test("the check gets another ID if another service's check has the usual one", async () => {
+  const { h, id } = await setUp();
+  h.run('other', { labels: { SERVICE_ID: `${web}:container`, SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.backend.services.get(web)!.checks.get(`portolan-container-state:${web}`)).toMatchObject(exited);
+});
+
+test('a pause is replaced by the exit in the existing check', async () => {
+  const { h, id } = await setUp();
+  h.engine.pause(id);
+  await h.settle();
+  h.backend.log.length = 0;
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.check(web, 'container')).toMatchObject(exited);
+  expect(h.backend.writes).toEqual([`check service:${web}:container critical`]);
+});
+
+test('a crash after an earlier stop is not described as a stop', async () => {
+  const { h, id } = await setUp();
+  const steps = [
+    () => h.engine.kill(id, 15),
+    () => h.engine.die(id),
+    () => h.engine.start(id),
+    () => h.engine.die(id, 3),
+  ];
+  for (const step of steps) {
+    step();
+    await h.settle();
+  }
+  expect(h.check(web, 'container')).toMatchObject(exited);
+});
