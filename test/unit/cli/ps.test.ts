@@ -474,7 +474,7 @@ describe('warnings and private ports', () => {
   });
 
   test.each([
-    ['new', 'Exposed, but not published or registered: 443.'],
+    ['new', 'Exposed, but not registered or published to other hosts: 443.'],
     ['db', 'Hint: publish it with -p.'],
   ])('the private port of %s is explained, but is not a problem', async (name, text) => {
     expect(await ps(routes, [name])).toMatchObject({ exit: 0, stdout: expect.stringContaining(text) });
