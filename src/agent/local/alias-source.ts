@@ -24,7 +24,10 @@ export function createAliasSource(dependencies: {
     hasService: (id) => state.services.has(id),
     checks: function* (serviceId) {
       for (const owner of new Set(['', serviceId])) {
-        for (const id of state.checkIdsOf(owner)) yield state.checks.get(id)!.check;
+        for (const id of state.checkIdsOf(owner)) {
+          const { check, details } = state.checks.get(id)!;
+          yield { ...check, privateOutput: details.privateOutput };
+        }
       }
     },
   };

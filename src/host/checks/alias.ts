@@ -8,12 +8,20 @@
  * critical status and never recovers.
  */
 import type { Clock, Timer } from '../../base/interfaces/index.ts';
-import type { CheckStatus, HealthCheck } from '../../base/model/index.ts';
+import type { CheckStatus, HealthCheck, ResultDetails } from '../../base/model/index.ts';
 
 /** The evaluation interval while nothing changes, in ms. */
 const reevaluateMs = 60_000;
 
-export type AliasedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Status' | 'Output' | 'ServiceID' | 'Type'>;
+export type AliasedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Status' | 'Output' | 'ServiceID' | 'Type'> & {
+  readonly privateOutput?: string | undefined;
+};
+
+interface AliasStatus {
+  readonly status: CheckStatus;
+  readonly output: string;
+  readonly privateOutput?: string;
+}
 
 /** The services and checks of one node. */
 export interface AliasView {
@@ -58,7 +66,7 @@ export interface AliasTarget {
 }
 
 /** Computes the status of an alias check. */
-export function evaluateAlias(target: AliasTarget, view: AliasResult): { status: CheckStatus; output: string } {
+export function evaluateAlias(target: AliasTarget, view: AliasResult): AliasStatus {
   const { serviceId, node } = target;
   if (view === null) return { status: 'critical', output: `Node ${node} could not be found in the catalog` };
   if ('denial' in view) {
@@ -69,8 +77,7 @@ export function evaluateAlias(target: AliasTarget, view: AliasResult): { status:
     return { status: 'critical', output: `Service ${serviceId} could not be found on node ${node}` };
   }
   let found = false;
-  let status: CheckStatus = 'passing';
-  let output = 'All checks passing.';
+  let result: AliasStatus = { status: 'passing', output: 'All checks passing.' };
   for (const check of view.checks(serviceId)) {
     const nodeLevel = check.ServiceID === '';
     if (check.CheckID === target.checkId) continue;
@@ -78,23 +85,24 @@ export function evaluateAlias(target: AliasTarget, view: AliasResult): { status:
     if (nodeLevel && target.ownServiceId === '' && check.Type === 'alias') continue;
     found = true;
     if (check.Status !== 'critical' && check.Status !== 'warning') continue;
-    status = check.Status;
-    output = `Aliased check "${check.Name}" failing: ${check.Output}`;
+    const quote = (text: string): string => `Aliased check "${check.Name}" failing: ${text}`;
+    const { Status: status, Output: output, privateOutput } = check;
+    result = { status, output: quote(output), ...(privateOutput && { privateOutput: quote(privateOutput) }) };
     if (status === 'critical') break;
   }
-  return { status, output: found ? output : 'No checks found.' };
+  return found ? result : { status: 'passing', output: 'No checks found.' };
 }
 
 export class AliasCheck {
   readonly #target: AliasTarget;
   readonly #clock: Clock;
   readonly #outputBytesMax: number;
-  readonly #onStatus: (status: CheckStatus, output: string) => void;
+  readonly #onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
   readonly #stopWatching: () => void;
   #timer: Timer | undefined;
   #pendingEvaluation: Timer | undefined;
   #view: AliasResult | undefined;
-  #last: { readonly status: CheckStatus; readonly output: string } | undefined;
+  #last: AliasStatus | undefined;
 
   constructor(options: {
     readonly target: AliasTarget;
@@ -103,7 +111,7 @@ export class AliasCheck {
     readonly token?: string;
     readonly clock: Clock;
     readonly outputBytesMax: number;
-    readonly onStatus: (status: CheckStatus, output: string) => void;
+    readonly onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
   }) {
     const { source, target, token = '' } = options;
     this.#target = target;
@@ -144,12 +152,15 @@ export class AliasCheck {
     this.#timer?.cancel();
     this.#timer = this.#clock.after(reevaluateMs, () => this.#evaluate());
     if (this.#view === undefined) return;
-    const { status, output: fullOutput } = evaluateAlias(this.#target, this.#view);
+    const { status, ...texts } = evaluateAlias(this.#target, this.#view);
     // The output is truncated, because two checks that alias each other quote each other's output, which would grow
     // indefinitely.
-    const output = Buffer.from(fullOutput, 'utf8').subarray(0, this.#outputBytesMax).toString('utf8');
-    if (this.#last?.status === status && this.#last.output === output) return;
-    this.#last = { status, output };
-    this.#onStatus(status, output);
+    const limit = (text: string): string => Buffer.from(text).subarray(0, this.#outputBytesMax).toString();
+    const output = limit(texts.output);
+    const details = texts.privateOutput === undefined ? undefined : { privateOutput: limit(texts.privateOutput) };
+    const last = this.#last;
+    if (last?.status === status && last.output === output && last.privateOutput === details?.privateOutput) return;
+    this.#last = { status, output, ...details };
+    this.#onStatus(status, output, details);
   }
 }

@@ -171,3 +171,30 @@ test('the outputs that version 0.10.0 has stored are neither published nor kept'
   await clock.advance(5000);
   expect(JSON.stringify([await published(), await stateFiles()])).not.toContain(marker);
 });
+
+test('an alias check has the cause of its target as its own private output', async () => {
+  probe = { exitCode: 2, output: marker };
+  await start();
+  await backend().register(web(command));
+  await backend().register({ id: 'www', name: 'www', meta, checks: [{ id: 'service:www', aliasService: 'web' }] });
+  await clock.advance(30_000);
+  const { Output } = agent.state.checks.get('service:www')!.check;
+  expect([Output.includes(marker), Output.match(/portolan ps/g)]).toEqual([false, ['portolan ps']]);
+  expect(details('service:www').privateOutput).toMatch(new RegExp(`^Aliased check .*${marker}`, 's'));
+});
+
+test.each([
+  ['a container', ['critical', true, 'TTL expired']],
+  ['the API', ['critical', false, '']],
+])('after a restart, the expired TTL check of %s is %j', async (origin, expected) => {
+  await start();
+  const checks = [{ id: 'service:web', ttlMs: 10_000 }];
+  await (origin === 'the API'
+    ? agent.registry.registerService({ name: 'web', checks }, api)
+    : backend().register(web(...checks)));
+  await agent.registry.updateTtlCheck('service:web', 'passing', '');
+  await clock.advance(15_000);
+  await restart();
+  const { Status, Output } = agent.state.checks.get('service:web')!.check;
+  expect([Status, details().hasResult, Output]).toEqual(expected);
+});
