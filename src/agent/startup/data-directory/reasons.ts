@@ -43,7 +43,7 @@ export const reasons = {
   }),
   hiddenByDefault: (defaultDirectory: string): Reason => ({
     cause: `The image's anonymous volume hides ${defaultDirectory} in that mount.`,
-    remedy: `Mount a volume at ${defaultDirectory}.`,
+    remedy: `Mount a new, empty volume at ${defaultDirectory} instead.`,
   }),
   readOnly: { cause: 'The mount is read-only.', remedy: 'Mount it without the option "ro".' },
   notWritable: (directory: string): Reason => {
