@@ -230,6 +230,7 @@ function agentApiOf({ agent, timeline, exits, list, deployed }: AgentParts): Age
       lists: [list],
       exits,
       deployed,
+      checks: state,
     },
     self: async () => self,
     problems: () => [],

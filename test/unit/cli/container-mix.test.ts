@@ -148,7 +148,7 @@ test('a failing node check is the reason of a critical service, since the time o
   const report = await output(host, ...doctor);
   expect(report).toMatch(/^The agent works, but 2 instances on reghost are critical\./);
   expect(report.match(/99% used/g)).toHaveLength(1);
-  // Another host has no time of the change, and must not show the one at which the instance began to pass.
+  // This report lacks the time of the check. Another host must not show the one at which the instance began to pass.
   expect((await nodePageView(host)).rows).toMatchObject([{ since: undefined }, { since: undefined }]);
 });
 
