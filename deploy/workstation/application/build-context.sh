@@ -53,7 +53,18 @@ apply_modes_of_git() {
   done | xargs -0 chmod u+rw,go=rX
 }
 
-# Usage: step_normalize_context - SERVICE CONTEXT
+# Succeeds if the checkout gives an image with its present modes. A failed build only shows that it does not.
+# Usage: checkout_gives_image SERVICE HOST IMAGE ID
+checkout_gives_image() {
+  local build_host=$2 override=''
+  [[ " ${reachable[*]} " == *" $2 "* && $2 != *' '* && $3 != -* ]] || reject_plan "the image $3 on $2"
+  say "$2: checking whether your checkout gives the running image of $1"
+  (compose_on "$2" --progress quiet build "$1") >/dev/null 2>&1 &&
+    [ "$(on "$2" image inspect --format '{{.Id}}' "$3")" = "$4" ]
+}
+
+# A store must not restart for other modes alone, so the last three arguments name the image that it runs.
+# Usage: step_normalize_context - SERVICE CONTEXT [HOST IMAGE ID]
 step_normalize_context() {
   local copy difference remedy sha256 print_modes print_sizes
   require_names "$2"
@@ -68,6 +79,7 @@ step_normalize_context() {
     return 0
   fi
   is_printed_line "      context: $3" || is_printed_line "$(printed_path context "$3")" || reject_plan "the path $3"
+  if [ $# = 6 ] && checkout_gives_image "$2" "${@:4}"; then return; fi
   warn_of_drive_modes "$3"
   choose_file_programs
   copy=$scratch/context-$(printf %s "$3" | "${sha256[@]}" | cut -c 1-32)

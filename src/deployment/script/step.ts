@@ -30,6 +30,16 @@ export type PreparationStep =
   | readonly ['copy_image', host: string, from: string, reference: string, id: string]
   /** Lets the builds use a copy of their context, if its modes are not those that Git records. */
   | readonly ['normalize_context', host: '-', service: string, context: string]
+  /** This form leaves the context as it is if that gives the image which a store runs. */
+  | readonly [
+      'normalize_context',
+      host: '-',
+      service: string,
+      context: string,
+      builder: string,
+      image: string,
+      id: string,
+    ]
   /** Makes the script ask for further steps, with the results of these. */
   | readonly ['complete_round', host: '-', Round]
   | readonly ['inspect_images', host: string, ...images: Names]

@@ -1,4 +1,6 @@
 // Runs deploy/cluster.sh on two real hosts, for what depends on Compose's version, on Docker or on real connections.
+import { chmodSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import type { Finding } from '../../../src/views/index.ts';
@@ -71,6 +73,25 @@ describe.skipIf(skipReason !== undefined)('cluster.sh on two hosts', { timeout }
     'Compose %s builds changed source on the host, and the container gets its exact command',
     expectBuildOnHost,
   );
+
+  test('a built store does not restart for the file modes of Git, and gets them with changed source', async () => {
+    const db = { ...checked, 'x-hosts': client, image: undefined, build: '.', expose: [5432], volumes: ['data:/data'] };
+    const project = { name: 'modes', services: { db }, volumes: { data: {} } };
+    const file = cluster.write(project, { Dockerfile: 'FROM acme/app\nCOPY source /', source: 'first' });
+    const source = join(file, '../source');
+    const modeInImage = (): Promise<string> => cluster.hosts[1].docker('exec', 'modes-db-1', 'stat', '-c%a', '/source');
+    // Outside of a checkout, a build gets the modes on the disk, as each build of 0.10.0 without strict mode did.
+    chmodSync(source, 0o664);
+    await run(`deploy ${file}`);
+    await cluster.workstation.type(`cd ${dirname(file)}; git init -q; git add -A`);
+    expect(await run(`deploy ${file}`)).toMatch(/gives the running image of db[^]*Everything is up to date/);
+    expect(await modeInImage()).toBe('664');
+
+    writeFileSync(source, 'second');
+    await run(`deploy ${file}`);
+    expect(await modeInImage()).toBe('644');
+    expect(await run(`deploy ${file}`)).toContain('Everything is up to date');
+  });
 
   test("a deployed worker's crash loop is a problem, its stop a warning, and its removal nothing", async () => {
     const command = ['sh', '-c', 'until [ -e /tmp/fail ]; do sleep 1; done; exit 3'];

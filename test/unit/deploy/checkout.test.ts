@@ -45,6 +45,16 @@ describe.runIf(process.platform === 'linux').each(['002', '027', '077'])('a chec
       step_normalize_context - web "$PWD"; cd $(grep -o '/[^ ]*' ../contexts.yaml); stat -c '%a %n' * site/page site/bin/run`);
     expect(lines).toEqual(['644 compose.yaml', '600 key', '755 site', '644 site/page', '755 site/bin/run']);
   });
+
+  test.each([
+    ['the image that a store runs', 'true', 'running', 'original'],
+    ['another image', 'true', 'other', 'copy'],
+    ['an error', 'false', 'running', 'copy'],
+  ])('is built as it is only if it gives the running image (it gives %s)', (_, build, id, context) => {
+    const lines = run(`${site}; ${clone}; reachable=(a); say() { :; }; compose_on() { ${build}; }; on() { echo ${id}; }
+      step_normalize_context - db "$PWD" a shop-db running; [ -e ../contexts.yaml ] && echo copy || echo original`);
+    expect(lines).toEqual([context]);
+  });
 });
 
 test('new data gets the tracked files and their directories, without placeholders and omitted parts', () => {

@@ -1,5 +1,5 @@
 /** Chooses the image of each reference, and the hosts that pull or build it. */
-import type { Host } from '../../input/hosts.ts';
+import type { Container, Host } from '../../input/hosts.ts';
 import { isImageId } from '../../input/images.ts';
 import type { Project } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
@@ -28,7 +28,7 @@ export interface Choice extends Source {
 export function choicesOf(situation: Situation, placements: readonly Placement[]): readonly Choice[] {
   return sourcesOf(situation, placements).flatMap((source): Choice | readonly Choice[] => {
     const acquisition = acquisitionOf(situation, source);
-    const stores = keepingStoresOf(situation, source);
+    const stores = keepingStoresOf(situation, source, acquisition);
     const kept = keptImagesOf(source, stores);
     if (kept[0] !== undefined) {
       const { host } = kept[0].serviceOnHost;
@@ -86,20 +86,42 @@ function independentPartsOf(
 }
 
 /** Returns the stores that keep an image once they have run it. */
-function keepingStoresOf(situation: Situation, { service, onHosts }: Source): readonly ServiceOnHost[] {
-  const { request, project } = situation;
+function keepingStoresOf(
+  { request, project }: Situation,
+  { service, onHosts }: Source,
+  acquisition: Acquisition,
+): readonly ServiceOnHost[] {
   const { build, pull_policy: policy } = service.definition;
   const isRequested = request.pull === 'always' || (request.builds === true && build !== undefined);
   const isFixed = service.image.includes('@') || isImageId(service.image);
-  if (policy !== undefined || isRequested || isFixed) return [];
+  if (isRequested || isFixed || (policy !== undefined && ['none', 'pull'].includes(acquisition))) return [];
   // If the hosts run their own builds, a common one would restart a store although its source has not changed.
-  const running = onHosts.flatMap(({ host, containers }) =>
-    containers.flatMap(({ image, imageId }) =>
-      image === service.image ? (host.initialImages.get(imageId)?.content ?? []) : [],
-    ),
+  // After an interrupted deployment, either the containers or the tags agree, so the next one completes it.
+  const differsBy = (referenceOf: (container: Container) => string): boolean => {
+    const contents = onHosts.flatMap(({ host, containers }) =>
+      containers.flatMap((each) =>
+        each.image === service.image ? (host.initialImages.get(referenceOf(each))?.content ?? []) : [],
+      ),
+    );
+    return new Set(contents).size > 1;
+  };
+  const hasSeparateBuilds =
+    build !== undefined && differsBy(({ imageId }) => imageId) && differsBy(({ image }) => image);
+  return onHosts.filter(
+    (each) => (policy === undefined && keepsItsImage(project, each)) || (hasSeparateBuilds && isStore(project, each)),
   );
-  const hasSeparateBuilds = build !== undefined && new Set(running).size > 1;
-  return onHosts.filter((each) => keepsItsImage(project, each) || (hasSeparateBuilds && isStore(project, each)));
+}
+
+/** Returns the ID of the image that a store runs on the host that builds, if another result would restart that store. */
+export function replaceableStoreImageOf(
+  project: Project,
+  { service, onHosts, acquirers, kept }: Choice,
+): string | undefined {
+  if (kept.length > 0) return undefined;
+  return onHosts
+    .filter((each) => each.host === acquirers[0] && isStore(project, each))
+    .flatMap(({ containers }) => containers)
+    .findLast(({ image }) => image === service.image)?.imageId;
 }
 
 function keptImagesOf({ service }: Source, stores: readonly ServiceOnHost[]): readonly KeptImage[] {

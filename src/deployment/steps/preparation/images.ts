@@ -1,12 +1,11 @@
 /** Plans the rounds in which the hosts get their images: a survey, the pulls and builds, and the copies. */
 import { abandonedVolumesOf } from '../../decisions/data/abandoned-volumes.ts';
-import type { Choice } from '../../decisions/images/choice.ts';
+import { type Choice, replaceableStoreImageOf } from '../../decisions/images/choice.ts';
 import { isBuiltWithTag } from '../../decisions/images/policy.ts';
 import { sourcesOf } from '../../decisions/images/sources.ts';
 import type { Placement } from '../../decisions/placement/placement.ts';
 import { agentImageOf, type Host } from '../../input/hosts.ts';
 import { repositoryOf } from '../../input/images.ts';
-import type { Service } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { ImageStepKind, PreparationStep } from '../../script/step.ts';
 
@@ -36,17 +35,21 @@ export const needsSecondRound = ({ acquisition, hosts, acquirers, kept }: Choice
   kept.length > 0 || (acquisition !== 'none' && new Set([...hosts, ...acquirers]).size > 1);
 
 export function acquisitionSteps(situation: Situation, choices: readonly Choice[]): readonly PreparationStep[] {
-  const built = choices.filter(({ acquisition }) => acquisition.endsWith('build')).map(({ service }) => service);
+  const built = choices.filter(({ acquisition }) => acquisition.endsWith('build'));
   return [
-    ...[...new Set(built)].flatMap(contextSteps),
+    ...[...Map.groupBy(built, ({ service }) => service).values()].flatMap(([first]) => contextSteps(situation, first!)),
     ...situation.hosts.flatMap((host) => acquisitionStepsOf(host, choices)),
   ];
 }
 
 /** The modes of the files are part of an image. A copy of the context would not contain a Dockerfile outside of it. */
-function contextSteps({ name, definition }: Service): readonly PreparationStep[] {
+function contextSteps({ project }: Situation, choice: Choice): readonly PreparationStep[] {
+  const { name, image, definition } = choice.service;
   const { context = '', dockerfile = '' } = definition.build ?? {};
-  return context.startsWith('/') && !dockerfile.includes('..') ? [['normalize_context', '-', name, context]] : [];
+  if (!context.startsWith('/') || dockerfile.includes('..')) return [];
+  const step = ['normalize_context', '-', name, context] as const;
+  const id = replaceableStoreImageOf(project, choice);
+  return [id === undefined ? step : [...step, choice.acquirers[0]!.name, image, id]];
 }
 
 function acquisitionStepsOf(host: Host, choices: readonly Choice[]): readonly PreparationStep[] {
