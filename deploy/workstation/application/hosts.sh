@@ -18,6 +18,9 @@ container_format+=',"restart":{{json .HostConfig.RestartPolicy.Name}}'
 container_format+=',"worker":{{json (index .Config.Labels "portolan-may-be-worker")}}'
 container_format+=',"configFiles":{{json (index .Config.Labels "com.docker.compose.project.config_files")}}'
 container_format+=',"created":{{json .Created}},"restartCount":{{json .RestartCount}},"state":{{json .State}}'
+container_format+=',"binds":{{json (index .HostConfig "Binds")}},"tmpfs":{{json (index .HostConfig "Tmpfs")}}'
+# shellcheck disable=SC2016
+container_format+=',"mountTargets":[{{range $index, $mount := index .HostConfig "Mounts"}}{{if $index}},{{end}}{{json $mount.Target}}{{end}}]'
 container_format+=',"mounts":{{json .Mounts}},"ports":{{json .HostConfig.PortBindings}},"dns":{{json (index .HostConfig "Dns")}}}'
 
 # Calls a function once for each argument, all at the same time, and prints their output in order.

@@ -119,4 +119,19 @@ describe.skipIf(skipReason !== undefined)('a plan that endangers data', { timeou
     expect(await refuse('paths', mounting('one:/srv/uploads'), 'portolan deploy')).toContain('is deleted');
     expect(await inWeb('cat /srv/upload/old/first /srv/uploads/second')).toBe('first\nsecond');
   });
+
+  test('a tmpfs that covers files, and a removed mount beside those of a container that Compose has not created', async () => {
+    await host.docker('create', '--name=lender', '--volume=lent:/lent', 'busybox', 'true');
+    const web = { image: 'acme/app', pull_policy: 'never', volumes_from: ['container:lender'], volumes: ['one:/own'] };
+    await type('hidden', { web }, 'portolan deploy');
+    await host.docker('exec', 'hidden-web-1', 'sh', '-ec', 'mkdir /own/old; echo first >/own/old/first');
+    const refusal = await refuse('hidden', { web: { ...web, volumes: [] } }, 'portolan deploy');
+    expect([refusal.includes('keeps /own in hidden_one'), refusal.includes('keeps /lent')]).toEqual([true, false]);
+
+    const covering = { ...web, tmpfs: '/own/old' };
+    expect(await refuse('hidden', { web: covering }, 'portolan deploy')).toContain('hides from web');
+    await type('hidden', { web: covering }, 'portolan deploy --confirm-volumes=web');
+    const changed = { web: { ...covering, environment: { VERSION: '2' } } };
+    expect(await type('hidden', changed, 'portolan deploy')).not.toContain('hides from web');
+  });
 });

@@ -46,7 +46,7 @@ export function hostSections(command: Command, host: Host): readonly string[] {
 
 function inspectContainer(command: Command, host: Host, container: Container): Readonly<Record<string, unknown>> {
   const { id, project, service, image, imageId, configFiles, definition } = container;
-  const { healthcheck, labels, ports = [], dns, restart = 'no' } = definition;
+  const { healthcheck, labels, ports = [], dns, restart = 'no', volumes = [], tmpfs = [] } = definition;
   const hasHealthcheck = healthcheck?.test !== undefined && healthcheck.disable !== true;
   const observed = observeRestarts(command, container);
   const startedMs = observed === undefined ? container.startedMs : command.world.nowMs - observed.uptimeMs;
@@ -70,6 +70,9 @@ function inspectContainer(command: Command, host: Host, container: Container): R
       StartedAt: timestamp(Math.max(container.startedMs, startedMs)),
       ...(hasHealthcheck && { Health: { Status: container.status === 'running' ? 'healthy' : 'unhealthy' } }),
     },
+    binds: null,
+    tmpfs: Object.fromEntries([tmpfs].flat().map((target) => [target, ''])),
+    mountTargets: volumes.map(({ target }) => target),
     mounts: container.mounts.map((mount) => ({
       Type: mount.type,
       ...(mount.type === 'volume' && { Name: mount.source }),

@@ -35,6 +35,15 @@ describe('with a container that Compose has not created', () => {
     expect(plan(sampleOf('container:plain'))).toMatchObject({ refusal: '', warning: '' });
   });
 
+  test.each([{ binds: ['shop_other:/own:rw'] }, { mountTargets: ['/own'] }])(
+    'the removal of a mount is refused if the container was created with it (%j)',
+    (declared) => {
+      const { refusal } = plan(sampleOf('container:plain', { ...withOwnVolume, declared }));
+      expect(refusal).toContain('backup on a keeps /own in shop_other, and would no longer mount it');
+      expect(plan(sampleOf('container:plain', { isOutdated: true, declared: {} })).refusal).toBe('');
+    },
+  );
+
   test.each(['shop_other', anonymous])('new settings get a warning about %s, which may be its own', (source) => {
     const { refusal, warning } = plan(sampleOf('container:plain', { mounts: { '/own': source }, isOutdated: true }));
     expect(refusal).toBe('');

@@ -63,6 +63,23 @@ describe.each<[string, Partial<Sample>]>([
     expect(plan({ ...sample, running: { a: [main, first] } }).refusal).toBe('');
   });
 
+  test("releases a store beside a completed task that has the store's image and volume", () => {
+    const beside = (keys: object): Sample => ({
+      services: { db: store, tool: { ...store, restart: 'no', ...keys } },
+      running: {
+        a: [
+          { ...first, isOutdated: true },
+          { ...first, name: 'shop-tool-1', status: 'exited' },
+        ],
+      },
+    });
+    const chown = { command: ['chown', '-R', '999', '/data'] };
+    expect(plan({ ...beside(chown), ...command }).refusal).toBe('');
+    expect(plan({ ...beside(chown), ...command, ...(command.rollout && { rollout: 'tool a' }) }).refusal).toBe('');
+    for (const keys of [{}, { ...chown, restart: 'always' }])
+      expectGuarded(beside(keys), 'tool', 'db and tool would share shop_data');
+  });
+
   test('refuses another path for a volume, and says what is deleted', () => {
     const sample = { services: { db: { ...onHosts('a'), ...withVolume('data', '/date') } }, running: { a: [db] } };
     expectGuarded({ ...sample, ...command }, 'db', 'at /date instead of /data');
@@ -202,8 +219,28 @@ describe('a new mount within a volume', () => {
     expect(plan(covering('volume', listing('/v/x')))).toMatchObject({ refusal: '', warning: '' });
   });
 
-  test('is accepted if it is a tmpfs, which the container may already have', () => {
-    expect(plan(covering('tmpfs')).refusal).toBe('');
+  describe('that is a tmpfs', () => {
+    const withTmpfs = (container: Partial<SampleContainer>, sections = listing('/v/x', './row')): Sample => ({
+      services: { db: { ...onHosts('a'), ...withVolume('data'), tmpfs: '/data/x:size=1m' } },
+      running: { a: [{ ...db, isOutdated: true, ...container }] },
+      sections,
+    });
+
+    test('is refused only if it covers files', () => {
+      const unexamined = withTmpfs({ declared: {}, isOutdated: false }, { 'contents a 1:1': '' });
+      expect(plan(unexamined, planPreparation).steps).toContain('list_contents a portolan names 1 /v/x');
+      expectGuarded(withTmpfs({ declared: {} }), 'db', 'hides from db whatever shop_data on a has at x');
+      expect(plan(withTmpfs({ declared: {} }, listing('/v/x')))).toMatchObject({ refusal: '', warning: '' });
+    });
+
+    test('causes no finding once the container has it', () => {
+      const sample = withTmpfs({ declared: { tmpfs: { '/data/x': 'size=1m' } } });
+      expect(plan(sample)).toMatchObject({ refusal: '', warning: '' });
+    });
+
+    test('is accepted if the report does not show whether the container has it', () => {
+      expect(plan(withTmpfs({})).refusal).toBe('');
+    });
   });
 });
 

@@ -1,6 +1,6 @@
 /** Names the data on a host that a plan leaves unmounted, where no change of a container's own mount shows that. */
 import { formatList } from '../../../views/index.ts';
-import { coveredPartsOf, isNewMount } from '../../decisions/data/covered-parts.ts';
+import { coveredPartsOf, isNewMount, isUnreportedMount } from '../../decisions/data/covered-parts.ts';
 import { dataBehindCopyOf, hasCopy, mayHaveFurtherFiles } from '../../decisions/data/data-behind-copies.ts';
 import {
   isMountedBy,
@@ -28,9 +28,8 @@ export function* hiddenDataOf(situation: Situation, placement: Placement): Itera
     for (const { mount, outer, part, hostPath } of coveredPartsOf(situation, serviceOnHost)) {
       if (!mayHaveFiles(host, hostPath)) continue;
       const isSetting = !outer.holdsData && outer.source.startsWith('/');
-      // A tmpfs states that its path needs no files, and the container may have it already.
       yield riskOf(
-        isDeployed && mount.type !== 'tmpfs' && !isSetting,
+        isDeployed && !isUnreportedMount(serviceOnHost, mount) && !isSetting,
         `The new mount of ${mount.relativePath ?? (mount.source || mount.type)} at ${mount.target} hides from ${service.name} whatever ${outer.location} on ${host.name} has at ${part}.`,
       );
     }

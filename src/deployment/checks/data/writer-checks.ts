@@ -3,10 +3,10 @@ import { recover } from '../../decisions/actions/leftovers.ts';
 import { predecessorsOf } from '../../decisions/actions/removal.ts';
 import { leavingFrom, type Placement, placementOf, targetsOn } from '../../decisions/placement/placement.ts';
 import { isStartedOrCreated, locateOnHost, type ServiceOnHost } from '../../decisions/placement/service-on-host.ts';
-import { runningStoreOf, type StoreEvidence } from '../../decisions/stores/recognition.ts';
+import { hasUnknownCommand, runningStoreOf, type StoreEvidence } from '../../decisions/stores/recognition.ts';
 import type { Container } from '../../input/hosts.ts';
 import { containersMounting } from '../../input/lookups.ts';
-import type { Mount } from '../../input/project.ts';
+import { type Mount, restartPolicyOf } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import { removalCommand } from '../commands.ts';
 import { certainRisk, newRisk, type Risk, riskOf } from './risk.ts';
@@ -173,12 +173,19 @@ function* declaredWritersOf(
       // Only the service that joins the other one needs a confirmation.
       const order = rankOf(own) - rankOf(other) || (service.name < twin.service.name ? -1 : 1);
       if (order > 0 && (placementOf(all, twin.service) !== undefined || rankOf(own) > rankOf(other))) continue;
-      const isNew = addsWriter([...own, ...other], 2);
+      const hasTask = own.length > 0 && other.length > 0 && [serviceOnHost, twin].some(isCompletedTask);
+      const isNew = !hasTask && addsWriter([...own, ...other], 2);
       const names = [service.name, twin.service.name].sort().join(' and ');
       yield riskOf(isNew, `${names} ${isNew ? 'would share' : 'share'} ${data}. ${advice}`);
     }
   }
 }
+
+/** Such a service uses a store's image for a tool, such as `chown`, and each deployment runs it again. */
+const isCompletedTask = ({ service, containers }: ServiceOnHost): boolean =>
+  hasUnknownCommand(service) &&
+  !['always', 'unless-stopped'].includes(restartPolicyOf(service)) &&
+  containers.every(({ status, exitCode }) => status === 'exited' && exitCode === 0);
 
 /** Returns the other stores of the file that have the same mount. A rollout leaves them as they are. */
 function twinsOf(

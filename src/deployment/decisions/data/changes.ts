@@ -53,9 +53,10 @@ function replacementsOf(situation: Situation, serviceOnHost: ServiceOnHost): rea
 }
 
 /** Whether a mount that the file lacks may be the service's own, or one from `volumes_from`. */
-function hasUnknownOrigin({ host, old, next, successor }: Change): boolean {
+function hasUnknownOrigin({ host, container, old, next, successor }: Change): boolean {
   if (next !== undefined) return false;
-  return unknownLendersOf(successor).length > 0 || (old.isAnonymous && mayBeBorrowed(old, successor.service, host));
+  if (unknownLendersOf(successor).length > 0) return !container.declaredTargets?.includes(old.target);
+  return old.isAnonymous && mayBeBorrowed(old, successor.service, host);
 }
 
 function movesOf(situation: Situation, { service, targets, leaving }: Placement): readonly Change[] {

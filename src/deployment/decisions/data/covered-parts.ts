@@ -17,10 +17,17 @@ interface CoveredPart {
   readonly hostPath: string;
 }
 
-/** Docker does not list the key `tmpfs` among a container's mounts, so only changed settings suggest a new one. */
-export function isNewMount({ containers }: ServiceOnHost, mount: Mount): boolean {
-  if (mount.type === 'tmpfs' && !containers.some(({ isOutdated }) => isOutdated)) return false;
-  return !containers.some(({ mounts }) => mounts.some(({ target }) => target === mount.target));
+/** Docker does not list the key `tmpfs` among a container's mounts, so the container may already have this one. */
+export const isUnreportedMount = ({ containers }: ServiceOnHost, { type }: Mount): boolean =>
+  type === 'tmpfs' && containers.some(({ declaredTargets }) => declaredTargets === undefined);
+
+export function isNewMount(serviceOnHost: ServiceOnHost, mount: Mount): boolean {
+  const { containers } = serviceOnHost;
+  if (isUnreportedMount(serviceOnHost, mount) && !containers.some(({ isOutdated }) => isOutdated)) return false;
+  return !containers.some(
+    ({ mounts, declaredTargets }) =>
+      declaredTargets?.includes(mount.target) || mounts.some(({ target }) => target === mount.target),
+  );
 }
 
 export function coveredPartsOf(situation: Situation, serviceOnHost: ServiceOnHost): readonly CoveredPart[] {

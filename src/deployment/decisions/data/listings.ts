@@ -4,7 +4,7 @@ import type { Mount } from '../../input/project.ts';
 import type { Situation } from '../../input/situation.ts';
 import type { Placement } from '../placement/placement.ts';
 import { abandonedVolumesOf } from './abandoned-volumes.ts';
-import { coveredPartsOf } from './covered-parts.ts';
+import { coveredPartsOf, isUnreportedMount } from './covered-parts.ts';
 import { dataBehindCopyOf, hasCopy } from './data-behind-copies.ts';
 import { formerMountsOf } from './renames.ts';
 
@@ -20,7 +20,7 @@ export function listingsOf(situation: Situation, placement: Placement): readonly
   if (situation.request.isTask === true) return [];
   const covered = targets.flatMap((serviceOnHost) =>
     coveredPartsOf(situation, serviceOnHost).flatMap(({ mount, hostPath }) =>
-      mount.type === 'tmpfs' ? [] : { host: serviceOnHost.host, path: hostPath },
+      isUnreportedMount(serviceOnHost, mount) ? [] : { host: serviceOnHost.host, path: hostPath },
     ),
   );
   const behindCopies = targets.flatMap((serviceOnHost) =>

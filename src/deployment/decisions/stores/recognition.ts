@@ -95,12 +95,17 @@ export function runningStoreOf(project: Project, serviceOnHost: ServiceOnHost): 
   return evidence !== undefined && mayRunServer(project, serviceOnHost.service) ? evidence : undefined;
 }
 
+/** Whether a service has its own command, which is no known server. The entry points of stores pass options on to theirs. */
+export function hasUnknownCommand(service: Service): boolean {
+  const commandLine = commandLineOf(service);
+  return commandLine !== '' && !commandLine.startsWith('-') && !runsStoreServer(commandLine);
+}
+
 function mayRunServer(project: Project, service: Service): boolean {
   const commandLine = commandLineOf(service);
   if (runsStoreServer(commandLine)) return true;
   if (isBackupName(`${service.name} ${service.image}`)) return false;
-  // The entry points of the stores' images pass options on to their servers.
-  if (commandLine === '' || commandLine.startsWith('-')) return true;
+  if (!hasUnknownCommand(service)) return true;
   const isClient = referencesOf(project, service).some(
     (each) => each !== service && !each.isJob && needs(service, each),
   );
