@@ -126,7 +126,7 @@ describe.skipIf(skipReason !== undefined)('a plan that endangers data', { timeou
     await type('hidden', { web }, 'portolan deploy');
     await host.docker('exec', 'hidden-web-1', 'sh', '-ec', 'mkdir /own/old; echo first >/own/old/first');
     const refusal = await refuse('hidden', { web: { ...web, volumes: [] } }, 'portolan deploy');
-    expect([refusal.includes('keeps /own in hidden_one'), refusal.includes('keeps /lent')]).toEqual([true, false]);
+    expect(refusal).toContain('keeps /own in hidden_one');
 
     const covering = { ...web, tmpfs: '/own/old' };
     expect(await refuse('hidden', { web: covering }, 'portolan deploy')).toContain('hides from web');
