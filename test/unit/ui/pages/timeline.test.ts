@@ -120,7 +120,9 @@ test('a pause is no failure, also while the check of the state outlasts it', () 
     event(4, 'resumed', { service: '', serviceId: '' }),
     event(5, 'check-removed', { ...stateCheck, from: 'critical' }),
   ];
-  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe('1 passing, 2 paused, 3 paused, 4 paused, 5 passing');
+  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe(
+    '1 passing, 2 paused, 3 paused, 4 paused, 5 passing',
+  );
 });
 
 test('a lane is critical while a check of its node is', () => {
