@@ -69,7 +69,7 @@ export class ContainerHistories implements World {
   readonly machine = new Machine(this.docker, this.clock, this.random.fork());
   readonly catalog = new Catalog(this.clock, this.random.fork(), false);
   readonly registrator: string;
-  /** The settings, the containers and the steps, for a person who reads a difference. */
+  /** The settings, the containers and the steps, which explain a difference. */
   readonly steps: string[] = [];
   readonly #choices: SeededRandom;
   readonly #workloads: Workload[] = [];
