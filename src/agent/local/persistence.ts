@@ -153,7 +153,7 @@ export class Persistence {
     });
   }
 
-  /** Returns the last result of each check by ID. An expired TTL result is omitted, unless it is critical. */
+  /** Returns the last result of each check by ID. An expired TTL result is omitted, unless it is known to be a failure. */
   async checkStates(): Promise<Map<string, PersistedCheckState>> {
     const files = await this.#readAll('checks/state', decodeCheckState, async (file, error) => {
       this.#logger.warn('ignored an unreadable check state file; the next check update will replace it', {
@@ -164,7 +164,8 @@ export class Persistence {
     });
     const states = new Map<string, PersistedCheckState>();
     for (const { id, value } of files) {
-      if ((value.expiresAtMs ?? Infinity) > this.#clock.wallMs() || value.status === 'critical') states.set(id, value);
+      const isFailure = value.status === 'critical' && value.details?.hasResult === true;
+      if (isFailure || (value.expiresAtMs ?? Infinity) > this.#clock.wallMs()) states.set(id, value);
       else await this.removeCheckState(id);
     }
     return states;
