@@ -92,3 +92,33 @@ test('the damaged fields of a stored run are skipped', () => {
   });
   expect(decodeStoredRuns(7)).toBeUndefined();
 });
+
+test('crashes that a restart has ended do not displace one that lasts from the list', () => {
+  const ledger = new Ledger(0);
+  record(ledger, 1, 'die');
+  for (let number = 0; number < 100; number++)
+    for (const kind of ['die', 'start'] as const) record(ledger, 2, kind, `web${number}`);
+  expect(ledger.exits(3_000)[0]).toMatchObject({ container: 'a', hasRestarted: false });
+});
+
+test('the exit that begins a loop is not a repetition, so that the timeline keeps it', () => {
+  const ledger = new Ledger(0);
+  const exits = [1, 2, 3, 4].flatMap((seconds) => {
+    record(ledger, seconds, 'start');
+    return record(ledger, seconds, 'die');
+  });
+  expect(exits).toMatchObject([false, false, false, true].map((isRepetition) => ({ isRepetition })));
+});
+
+test('a removed container is forgotten at once if it has never run or has had no service', () => {
+  const ledger = new Ledger(0);
+  record(ledger, 1, 'die', 'worker', { labelledServices: [] });
+  ledger.recordServices('created', ['orders']);
+  expect([record(ledger, 2, 'destroy', 'worker'), record(ledger, 2, 'destroy', 'created')]).toEqual([[], []]);
+  expect(ledger.size).toBe(0);
+});
+
+test('a container keeps its number of crashes when another one of its image finishes', async () => {
+  const { exits } = await PlayedHost.play(`${crashes(2)}, as b, start, die 0`);
+  expect(exits.map((exit) => exit.crashes)).toEqual([2, undefined]);
+});

@@ -49,6 +49,18 @@ test.each<[string, Sighting[], remainingSeconds: number]>([
     [...starts(0, 1, 2), batch, { at: 8, restarts: 3 }, { at: 9, restarts: 3, started: 8, exitCode: 1 }],
     0,
   ],
+  [
+    'three starts, if the first run has ended before its inspection',
+    [{ at: 0, restarts: 0, exitCode: 1 }, ...starts(0, 1, 2).slice(1)],
+    58,
+  ],
+  ['two starts, while Docker already counts the third', [...starts(0), { at: 1, restarts: 2, exitCode: 1 }], 0],
+  [
+    'a completed batch, a long delay, and a run that fails',
+    [batch, { at: 17, restarts: 3, exited: 7 }, { at: 18, restarts: 4, started: 17, exitCode: 1 }],
+    0,
+  ],
+  ['two delayed restarts before the first inspection', [{ at: 102, restarts: 2, started: 100, exited: 90 }], 38],
   ['many restarts without a delay before the first inspection', [{ at: 0, restarts: 9 }], 0],
   ['a delay of 10 s before the first inspection', [{ at: 102, restarts: 9, started: 100, exited: 90 }], 38],
   [

@@ -53,6 +53,19 @@ test.each<[string, history: string, Setup, fault: string | undefined]>([
     {},
     'crashed',
   ],
+  [
+    'a shutdown that ends the agent between the signal and the exit',
+    'start, list, wait 60, kill 15, agent down, die 143, agent up',
+    server,
+    'interrupted',
+  ],
+  [
+    'a crash that follows a stop and a missed start',
+    'start, kill 15, die 143, stop, disconnect, start, connect, die 3',
+    {},
+    'crashed',
+  ],
+  ['a loop whose last start was missed', `${crashes(2)}, disconnect, start, connect, crash 1`, {}, 'restart-loop'],
   ['a start long after a loop', `${crashes(3, 100)}, wait 130, start`, {}, undefined],
 ])('the fault after %s', async (_, history, setup, fault) => {
   expect((await PlayedHost.play(history, setup)).verdict.fault).toBe(fault);
@@ -151,4 +164,14 @@ test('the events of a burst on a large host share their passes, and a reader get
 test("Podman's stop is the cause of an exit, also if the container is older than the agent", async () => {
   const host = await PlayedHost.play(`start, wait 1, ${restart}, stop, died 1`);
   expect(host.exits).toMatchObject([{ cause: 'stopped' }]);
+});
+
+test('a deployed container keeps the names of its services, and a missed start ends its failure', async () => {
+  const host = await PlayedHost.play('start, list, die 3, list', server);
+  expect(host.exits).toMatchObject([{ services: ['orders'], hasRestarted: false }]);
+  expect((await host.play('disconnect, start, wait 6, list')).exits).toMatchObject([{ hasRestarted: true }]);
+});
+
+test('later lists do not extend the hour for which an exit is listed after its restart', async () => {
+  expect((await PlayedHost.play('start, die 3, start, wait 3000, list, wait 601')).exits).toEqual([]);
 });

@@ -18,6 +18,7 @@ test.each<[string, Setup, history: string, exitsInLoop: number | undefined]>([
     `${'start, wait 20, die 1, wait 180, '.repeat(3)}${runs(1, 20)}`,
     undefined,
   ],
+  ['a server that crashes every nine minutes for over an hour', server, runs(9, 540), 9],
   ['a server that crashes every 31 minutes', server, runs(5, 1_860), undefined],
   ['a server that gets SIGTERM from outside Docker', server, runs(3, 20, 143), 3],
   ['a server that prints its usage', server, runs(3, 1, 0), 3],
