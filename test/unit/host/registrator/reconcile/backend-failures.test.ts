@@ -117,3 +117,58 @@ test('a service whose only command is refused keeps passing by its HEALTHCHECK',
   expect([...h.backend.services.get(web)!.checks]).toMatchObject([[`service:${web}:health`, { status: 'passing' }]]);
   expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining('without its commands,') }]);
 });
+
+/** Starts a container whose check the agent refuses. `onAttempt` is called after each registration, with its number. */
+async function withRefusedCheck(onAttempt: (h: Host, attempt: number) => void = () => {}) {
+  const h = await host(withoutResync);
+  h.backend.refuse = ({ checks }) => (checks?.some((check) => check.tcp) ? 'Invalid check' : undefined);
+  const register = h.backend.register.bind(h.backend);
+  h.backend.latency = () => 2;
+  let attempts = 0;
+  h.backend.register = (...args) => register(...args).finally(() => onAttempt(h, ++attempts));
+  h.run('web', { labels: { SERVICE_ID: 'shop', SERVICE_CHECK_TCP: 'true' } });
+  await h.settle();
+  return h;
+}
+
+test('a refused check is reported, and a full reconciliation does not register the service without it again', async () => {
+  const h = await withRefusedCheck();
+  expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining('without its checks,') }]);
+  h.backend.log.length = 0;
+  h.registrator.reconcile();
+  await h.settle();
+  expect(h.backend.writes.filter((write) => write === 'register shop')).toHaveLength(1);
+});
+
+test.each([1, 2])('an API client that takes the ID after attempt %i with a refused check keeps it', async (after) => {
+  const h = await withRefusedCheck(({ backend }, attempt) => {
+    if (attempt !== after) return;
+    backend.addForeign('shop', 'foreign');
+    backend.refuse = () => undefined;
+  });
+  expect(h.backend.services.get('shop')?.name).toBe('foreign');
+});
+
+test.each([1, 2])('a lost response after attempt %i is not reported as a refused check', async (after) => {
+  const h = await withRefusedCheck(({ backend }, attempt) => {
+    if (attempt !== after) return;
+    backend.register = async () => {
+      backend.down = true;
+      throw new Error('socket hang up');
+    };
+  });
+  expect(h.registrator.status().backend.state).toBe('down');
+  expect(JSON.stringify(h.registrator.status().problems)).not.toContain('Invalid check');
+});
+
+test('a service whose registration got no response is removed if its container exits during the outage', async () => {
+  const h = await host(withoutResync);
+  h.backend.refuse = () => void (h.backend.dropsResponses = true);
+  const id = h.run('web');
+  await h.settle();
+  expect(h.ids).toEqual([web]);
+  h.engine.remove(id);
+  h.backend.dropsResponses = false;
+  await h.settle(5_000);
+  expect(h.ids).toEqual([]);
+});

@@ -1,7 +1,9 @@
 // Tests which check results and foreign services survive a write.
 import { expect, test, vi } from 'vitest';
 import { drainReason } from '../../../../../src/base/model/index.ts';
-import { host } from './simulated-host.ts';
+import { recordingLogger, silentLogger } from '../../../../helpers/logger.ts';
+import { silentMetrics } from '../../../../helpers/metrics.ts';
+import { Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
 
@@ -127,4 +129,97 @@ test("a paused container whose state check gets its other ID keeps its HEALTHCHE
     [`service:${web}:health`]: { type: 'ttl' },
     [`service:${web}:1`]: { status: 'passing' },
   });
+});
+
+test('of two containers that start together and need the same check ID, only one is registered', async () => {
+  const h = await host();
+  h.backend.latency = () => 10;
+  h.run('a', { labels: { SERVICE_ID: 'shop', SERVICE_CHECK_1_TTL: '1h' } });
+  h.run('b', { labels: { SERVICE_ID: 'shop:1', SERVICE_CHECK_TTL: '1h' } });
+  await h.settle(500);
+  expect([h.ids.length, h.registrator.status().problems.length]).toEqual([1, 1]);
+});
+
+test('a paused container does not overwrite the service of an API client', async () => {
+  const h = await host();
+  h.backend.addForeign('shop', 'foreign');
+  h.engine.pause(h.run('web', { labels: { SERVICE_ID: 'shop' } }));
+  await h.settle();
+  expect([h.backend.writes, h.registrator.status().problems.length]).toEqual([[], 1]);
+});
+
+test('a registration sends the initial status only for new checks, because it would reset the others', async () => {
+  const { h, id } = await setUp();
+  const statuses = (): unknown =>
+    Object.fromEntries(h.backend.definitions.get(web)!.checks!.map((check) => [check.id, check.status]));
+  h.engine.setHealth(id, 'healthy');
+  h.engine.kill(id, 15);
+  await h.settle();
+  expect(statuses()).toMatchObject({ [`service:${web}:1`]: undefined, [`service:${web}:health`]: 'passing' });
+  const service = h.backend.services.get(web)!;
+  const checks = new Map([...service.checks].filter(([checkId]) => checkId !== `service:${web}:1`));
+  h.backend.services.set(web, { ...service, checks });
+  h.registrator.reconcile();
+  await h.settle();
+  expect(statuses()).toMatchObject({ [`service:${web}:1`]: 'warning' });
+});
+
+test('a renamed container keeps the status of its check if its service name changes too', async () => {
+  const h = await host({ nameFrom: ['container'] });
+  const id = h.run('web', { labels: { SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  await h.backend.setCheckStatus(`service:${web}`, 'passing', '');
+  h.engine.rename(id, 'shop');
+  await h.settle();
+  const { name, checks } = h.backend.services.get('reghost:shop:80')!;
+  expect([name, ...checks.values()]).toMatchObject(['shop', { status: 'passing' }]);
+});
+
+test('the latency is measured from an event to its registration, and not for a container of the first scan', async () => {
+  const h = new Host();
+  const samples: number[] = [];
+  const sample = (key: readonly string[], ms: number): void => {
+    if (key.join('.') === 'registrator.latency') samples.push(ms);
+  };
+  h.run('old');
+  await h.settle(10_000);
+  h.boot({}, silentLogger, { metrics: { ...silentMetrics, sample } });
+  await h.settle();
+  h.engine.latencyMs = 0;
+  h.engine.eventLatencyMs = 40;
+  h.run('web');
+  await h.settle();
+  expect([h.ids.length, samples]).toEqual([2, [40]]);
+});
+
+test.each([
+  [true, 'draining because the container is stopping'],
+  [false, 'the last instance stays discoverable while its container is stopping'],
+])('if another instance is available (%s), a stop is logged as "%s"', async (isAvailable, message) => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  h.backend.remoteInstances = () => [{ container: undefined, isAvailable }];
+  const id = h.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+  h.engine.setHealth(id, 'healthy');
+  h.boot({}, logger);
+  await h.settle();
+  lines.length = 0;
+  h.engine.kill(id, 15);
+  await h.settle();
+  h.engine.die(id);
+  await h.settle();
+  expect(lines).toEqual([
+    `INFO ${message} service=${web} container=web`,
+    `INFO deregistered service=${web} container=web`,
+  ]);
+});
+
+test('a change of health is written at once while the container is stopping', async () => {
+  const { h, id } = await setUp();
+  h.engine.setHealth(id, 'healthy');
+  h.engine.kill(id, 15);
+  await h.settle();
+  h.engine.setHealth(id, 'unhealthy');
+  await h.settle();
+  expect(h.check(web, 'health')?.status).toBe('critical');
 });

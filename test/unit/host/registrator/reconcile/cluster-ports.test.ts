@@ -1,5 +1,6 @@
 // Runs the registrator with real port assignment and a stand-in for the table.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ClusterPorts } from '../../../../../src/host/cluster-ports/index.ts';
 import type { HostModel } from '../../../../../src/host/host-model/index.ts';
 import { sleep } from '../../../../../src/base/interfaces/index.ts';
 import type { Registrator, RegistratorOptions } from '../../../../../src/host/registrator/index.ts';
@@ -7,7 +8,8 @@ import { hostModelOf } from '../../../../helpers/components/host-model.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 import { MemoryFiles } from '../../../../helpers/sim/memory-files.ts';
 import { clusterPortsOf, FakeTable } from '../../cluster-ports/support.ts';
-import { hostAddress, silentLogger } from '../../../../helpers/components/registrator.ts';
+import { hostAddress } from '../../../../helpers/components/registrator.ts';
+import { recordingLogger } from '../../../../helpers/logger.ts';
 import { Host } from './simulated-host.ts';
 
 const eth0 = { name: 'eth0', address: hostAddress, prefixLength: 24, family: 4, up: true, loopback: false } as const;
@@ -19,6 +21,7 @@ class HostWithTable extends Host {
   readonly table = new FakeTable();
   /** The services that were registered with a cluster port that the kernel did not translate for them. */
   readonly untranslated: string[] = [];
+  readonly log = recordingLogger();
   model!: HostModel;
   registrator!: Registrator;
 
@@ -43,7 +46,7 @@ class HostWithTable extends Host {
       onPortLost: () => this.registrator.reconcile(),
     });
     const hostPorts = { host, clusterPorts, table: () => this.table };
-    this.registrator = this.boot({ clusterPortAccess: 'members', ...options }, silentLogger, { host, hostPorts });
+    this.registrator = this.boot({ clusterPortAccess: 'members', ...options }, this.log.logger, { host, hostPorts });
     await this.settle();
     return this;
   }
@@ -174,6 +177,49 @@ describe('registration', () => {
     expect((await host.explain('db')).notes).toEqual([expect.stringContaining(`moved from ${port} to ${moved}`)]);
   });
 
+  test('the move of a cluster port is logged once', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    const port = (host.engine.nextHostPort = host.clusterPortOf('reghost:db:5432'));
+    await host.start('web', { published: chosenPort });
+    host.registrator.reconcile();
+    await host.settle();
+    expect(host.log.lines.filter((line) => line.includes('moved a cluster port'))).toEqual([
+      expect.stringMatching(`^WARN .* container=db from=${port} to=${host.clusterPortOf('reghost:db:5432')}$`),
+    ]);
+  });
+
+  test('a cluster port stays if Docker publishes its number over UDP', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    const port = host.clusterPortOf('reghost:db:5432');
+    await host.start('dns', { published: { '53/udp': [{ HostPort: `${port}` }] } });
+    expect(host.clusterPortOf('reghost:db:5432')).toBe(port);
+  });
+
+  test('an engine on another host does not take the cluster ports of this one', async () => {
+    const host = new HostWithTable();
+    Object.assign(host.engine, { remoteAddress: async () => '192.0.2.7' });
+    const setPublished = vi.spyOn(ClusterPorts.prototype, 'setPublished');
+    onTestFinished(() => setPublished.mockRestore());
+    await host.startAgent();
+    await host.start('web', {});
+    expect(host.backend.services.get('reghost:web:80')).toMatchObject({ address: '192.0.2.7', port: 8000 });
+    expect(setPublished.mock.calls.flatMap(([, ports]) => ports)).toEqual([]);
+  });
+
+  test('a container that changes while a write of the table fails is first registered with its cluster port', async () => {
+    const host = await new HostWithTable().startAgent();
+    vi.spyOn(host.table, 'applied').mockImplementationOnce(async () => {
+      host.engine.pause('web');
+      await sleep(host.clock, 20);
+      throw new Error('nft failed');
+    });
+    const register = vi.spyOn(host.backend, 'register');
+    await host.start('web', { published: chosenPort });
+    expect(register.mock.calls[0]![0].meta).toHaveProperty('portolan-cluster-port');
+  });
+
   test('without support from the table, a published port works as before and an unpublished one is explained', async () => {
     const host = new HostWithTable();
     host.table.hasClusterPorts = false;
@@ -245,6 +291,44 @@ describe('registration', () => {
 });
 
 describe('the list of container ports', () => {
+  test('the entry of a private port has the networks that may call it', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', { published: {}, networkMode: 'back', labels: { SERVICE_CLUSTER_PORTS: '5432/private' } });
+    expect(host.ports).toMatchObject([{ port: 5432, privateTo: ['back'], isOnInternalNetwork: false }]);
+  });
+
+  test('the entry of a container of Podman names that engine', async () => {
+    const host = new HostWithTable();
+    const version = { Version: '5.4.2', ApiVersion: '1.41', Components: [{ Name: 'Podman Engine' }] };
+    Object.assign(host.engine, { version: async () => version });
+    await host.startAgent();
+    await host.start('web', {});
+    expect(host.ports).toMatchObject([{ engine: 'podman' }]);
+  });
+
+  test("a service in Swarm's routing mesh has no entry, and is marked until its task ends", async () => {
+    const host = await new HostWithTable().startAgent();
+    const Ports = [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8090, PublishMode: 'ingress' }];
+    host.engine.services = new Map([['shop', { Endpoint: { Ports } }]]);
+    const labels = { 'com.docker.swarm.service.id': 'shop' };
+    await host.start('task', { published: {}, networkMode: 'ingress', labels });
+    await host.start('web', {});
+    const ids = ['reghost:task:80', 'reghost:web:80'];
+    const marked = (): string[] => ids.filter((id) => host.model.registrations.isRoutingMesh(id));
+    expect([marked(), host.listed]).toEqual([['reghost:task:80'], ['reghost:web:80']]);
+    host.engine.remove('task');
+    await host.settle();
+    expect(marked()).toEqual([]);
+  });
+
+  test("a container that wants the ID of an API client's known service never gets an entry", async () => {
+    const host = new HostWithTable();
+    host.backend.addForeign('taken', 'web');
+    await host.startAgent();
+    await host.start('web', { labels: { SERVICE_NAME: 'web', SERVICE_ID: 'taken' } });
+    expect(host.table.history.flat()).toEqual([]);
+  });
+
   test('a restart of the agent changes nothing, also while Docker does not respond', async () => {
     const host = await new HostWithTable().startAgent();
     for (const name of ['a', 'b', 'c']) await host.start(name, unpublished);

@@ -162,3 +162,51 @@ test('a container that waits for a restart is inspected again only if it may be 
     new ContainerLifecycle().decide(restarting(0, restarts), optionsOf({ flapCount: 3 }), 0, epochMs).recheckMs;
   expect([recheckMs(2), recheckMs(3)]).toEqual([undefined, 1000]);
 });
+
+test.each([
+  [10, 999, '1m10s after the signal', 200],
+  [10, 1000, '1m10s after the signal', 1000],
+  [-1, 1000, 'when the container exits', 1000],
+])(
+  'with a stop timeout of %i s, a stop after %i ms ends %s, and is reviewed in %i ms',
+  (StopTimeout, sinceMs, end, recheckMs) => {
+    const lifecycle = new ContainerLifecycle();
+    lifecycle.signals.record('15', epochMs + 5000, 5000);
+    const inspect = { ...running(0), Config: { StopTimeout } };
+    expect(lifecycle.decide(inspect, optionsOf(), 5000 + sinceMs, epochMs + 5000 + sinceMs)).toMatchObject({
+      note: expect.stringContaining(`; this state ends ${end}, or with "portolan drain -undo web"`),
+      recheckMs,
+    });
+  },
+);
+
+test('the stop of an ECS task is final, so its note has no advice on how to clear it', () => {
+  const lifecycle = new ContainerLifecycle();
+  lifecycle.signals.recordTaskStop();
+  expect(lifecycle.decide(running(0), optionsOf(), 0, epochMs)).toEqual({
+    kind: 'present',
+    onStop: 'critical',
+    note: expect.stringMatching(/\(ECS is stopping its task\)$/),
+    recheckMs: 1000,
+  });
+});
+
+test('the note of a running container in a loop has the last exit code only if an exit was seen', () => {
+  const third = inspectWith({ Status: 'running', Running: true, ExitCode: 0, StartedAt: timeOf(2) }, 2);
+  expect([
+    verdictAfter([0, running(0)], [1, restarting(0, 1)], [2, third]),
+    verdictAfter([0, running(0)], [2, third]),
+  ]).toMatchObject([
+    { note: expect.stringContaining('within 1m0s, last exit code 3;') },
+    { note: expect.stringContaining('within 1m0s;') },
+  ]);
+});
+
+test('a container that is removed in a restart loop is no longer described as looping', () => {
+  const verdict = verdictAfter([0, running(0)], [2, running(2, 2)], [3, restarting(2, 3)], [4, undefined]);
+  expect(verdict).toMatchObject({ note: 'the container has exited: exit code 3' });
+});
+
+test('keep-critical counts from the removal of a container that was waiting for its restart', () => {
+  expect(verdictAfter([0, restarting(0, 1)], [20, undefined])).toMatchObject({ recheckMs: 30_000 });
+});

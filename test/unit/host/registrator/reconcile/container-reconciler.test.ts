@@ -117,3 +117,52 @@ test('a stopping container stays critical after a restart of the registrator', a
   await h.settle();
   expect(h.check('reghost:web:80', 'container')?.status).toBe('critical');
 });
+
+test.each<TaskAddress>([{ ipv4: '10.5.0.7' }, { ipv6: 'fd00::7' }, { ipv4: '10.5.0.7', ipv6: 'fd00::7' }])(
+  'a restart without the ECS agent does not change the service of a task at %j',
+  async (address) => {
+    const h = new Host();
+    const ecsAgentWith = (reported?: TaskAddress) => ({
+      zone: async () => undefined,
+      taskAddress: async () => reported,
+      stoppingContainers: async () => new Set<string>(),
+    });
+    const labels = { 'com.amazonaws.ecs.container-name': '~internal~ecs~pause' };
+    const pause = h.engine.run({ name: 'pause', networkMode: 'none', labels });
+    h.engine.run({ name: 'web', networkMode: `container:${pause}`, exposed: ['80/tcp'] });
+    const first = h.boot({}, silentLogger, { ecsAgent: ecsAgentWith(address) });
+    await h.settle();
+    await first.stop('leave-services');
+    // The fake backend does not report tagged addresses.
+    const service = h.backend.services.get('reghost:web:80')!;
+    h.backend.services.set(service.id, { ...service, ipv6Address: address.ipv6 });
+    h.boot({}, silentLogger, { ecsAgent: ecsAgentWith() });
+    await h.settle();
+    expect(h.backend.writes).toEqual(['register reghost:web:80']);
+  },
+);
+
+test('blocking queries wake for a pause and a removal, but not for a full reconciliation without a change', async () => {
+  const h = await host({ deregister: { kind: 'keep-critical', keepMs: 30_000 } });
+  const id = h.run('web');
+  await h.settle();
+  const wakes = async (change: () => void): Promise<boolean> => {
+    const { index } = h.registrator;
+    change();
+    await h.settle();
+    return h.registrator.index > index;
+  };
+  expect(await wakes(() => h.registrator.reconcile())).toBe(false);
+  expect(await wakes(() => h.engine.pause(id))).toBe(true);
+  expect(await wakes(() => h.engine.remove(id))).toBe(true);
+  expect(h.registrator.trackedContainers()).toMatchObject([{ state: 'removed', services: [{ id: 'reghost:web:80' }] }]);
+});
+
+test('a removed container whose services are deregistered is no longer listed', async () => {
+  const h = await host();
+  const id = h.run('web');
+  await h.settle();
+  h.engine.remove(id);
+  await h.settle();
+  expect(h.registrator.trackedContainers()).toEqual([]);
+});

@@ -144,3 +144,49 @@ test('a first engine that takes its default ID from another engine asks that one
   await h.settle();
   expect(onServiceTakenOver).toHaveBeenCalledOnce();
 });
+
+test('a container that loses its ID to the default ID of another one names that container at once', async () => {
+  const h = await host({ resyncMs: 3_600_000 });
+  h.run('other', { labels: { SERVICE_ID: `${web}:health`, SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  h.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+  await h.settle();
+  expect(h.registrator.status().problems).toContainEqual({
+    container: 'other',
+    text: `service ID ${web}:health conflicts with a default ID of container web; set a different SERVICE_ID on the container`,
+  });
+});
+
+test('a container that waits for its default ID does not block the other containers', async () => {
+  const h = await host();
+  h.backend.addForeign(web, 'foreign');
+  h.run('web');
+  await h.settle();
+  h.run('shop', { labels: { SERVICE_ID: 'shop' } });
+  await h.settle();
+  expect(h.ids).toEqual([web, 'shop']);
+});
+
+test('a container that has exited does not take its default ID from a running one', async () => {
+  const h = await host({ deregister: { kind: 'keep-critical', keepMs: 30_000 } });
+  const exited = h.run('web');
+  await h.settle();
+  h.engine.die(exited, 1);
+  await h.settle();
+  const other = h.run('other', { labels: { SERVICE_ID: web } });
+  await h.settle();
+  h.registrator.reconcile();
+  await h.settle(1000);
+  expect(ownershipOf(h.backend.services.get(web)!)?.container).toBe(other);
+});
+
+test("a temporary failure of the family's alias is retried, and is not described as a missing permission", async () => {
+  const h = await host({ nameFrom: ['ecs-family'], resyncMs: 3_600_000 });
+  h.backend.refuse = ({ name }) => (name === 'shop' ? 'No cluster leader' : undefined);
+  const labels = { 'com.amazonaws.ecs.task-definition-family': 'shop', SERVICE_PORT: '80' };
+  h.engine.run({ name: 'web', networkMode: 'host', exposed: ['80/tcp', '81/tcp'], labels });
+  await h.settle();
+  h.backend.refuse = () => undefined;
+  await h.settle(5000);
+  expect([...h.backend.services.values()].map(({ name }) => name)).toContain('shop');
+});

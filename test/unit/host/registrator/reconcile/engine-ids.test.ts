@@ -1,5 +1,6 @@
 // Tests registrators that share a backend and whose engines report the same ID.
 import { expect, test } from 'vitest';
+import { ownershipOf } from '../../../../../src/host/registrator/index.ts';
 import { recordingLogger } from '../../../../helpers/logger.ts';
 import { FakeEngine } from '../../../../helpers/sim/fake-engine.ts';
 import { silentLogger } from '../../../../helpers/components/registrator.ts';
@@ -86,4 +87,70 @@ test('two daemons with one ID are not taken for the same daemon while the second
   await h.settle(1_000);
   expect([h.ids, deregistrations(h)]).toEqual([['reghost:web:80'], []]);
   expect(second.status().problems).toMatchObject([{ text: expect.stringContaining('has the same engine ID') }]);
+});
+
+/** Restarts a daemon, which then reports this ID. */
+async function restartWithId(h: Host, engine: FakeEngine, ID: string): Promise<void> {
+  engine.down();
+  engine.info = async () => ({ ID, Name: 'sim-host' });
+  engine.up({ newProcess: true });
+  await h.settle(5_000);
+}
+
+const enginesOf = (h: Host): unknown[] => h.ids.map((id) => ownershipOf(h.backend.services.get(id)!)?.engine);
+
+test('a changed ID is logged once, and the services get it without a deregistration', async () => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  h.run('web');
+  h.boot({}, logger);
+  await h.settle();
+  await restartWithId(h, h.engine, 'NEW');
+  await restartWithId(h, h.engine, 'NEW');
+  expect([enginesOf(h), deregistrations(h)]).toEqual([['NEW'], []]);
+  expect(lines.filter((line) => line.includes('has changed'))).toEqual([
+    'WARN the ID of the Docker daemon has changed before=SIM:ENGINE after=NEW',
+  ]);
+});
+
+test('if the ID has changed while the registrator was down, the services of a removed container are deregistered', async () => {
+  const h = new Host();
+  for (const name of ['web', 'db']) h.run(name);
+  const first = h.boot();
+  await h.settle();
+  await first.stop('leave-services');
+  h.engine.remove('db');
+  await restartWithId(h, h.engine, 'NEW');
+  h.boot();
+  await h.settle();
+  expect([h.ids, enginesOf(h)]).toEqual([['reghost:web:80'], ['NEW']]);
+});
+
+test('the problem of a shared ID ends when one daemon gets a new ID', async () => {
+  const h = new Host();
+  const { engine } = cloneOf(h, 'db');
+  const second = h.boot({ isAdditionalEngine: true }, silentLogger, { engine, earlierRegistrators: [h.boot()] });
+  await h.settle(1_000);
+  expect(second.status().problems).toHaveLength(1);
+  await restartWithId(h, engine, 'NEW');
+  expect([second.status().problems, enginesOf(h)]).toEqual([[], ['NEW', 'SIM:ENGINE']]);
+});
+
+test.each([
+  ['SIM:ENGINE', 1],
+  ['OTHER', 0],
+])('a removed service that returns much later with the engine ID %s causes %i problems', async (engine, count) => {
+  const h = new Host();
+  const registrator = h.boot({ resyncMs: 1_000 });
+  h.backend.addForeign('clone:db:80', 'db');
+  const service = h.backend.services.get('clone:db:80')!;
+  const restore = async (id: string): Promise<void> => {
+    const meta = { 'portolan-engine': id, 'portolan-container': 'a', 'portolan-port': '80/tcp' };
+    h.backend.services.set(service.id, { ...service, meta });
+    await h.settle(5_000);
+  };
+  await restore('SIM:ENGINE');
+  expect(h.ids).toEqual([]);
+  await restore(engine);
+  expect([h.ids, registrator.status().problems.length]).toEqual([[service.id], count]);
 });

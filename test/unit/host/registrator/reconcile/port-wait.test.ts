@@ -354,6 +354,36 @@ describe('at a start of the agent', () => {
     expect(await host.portsAfter(300)).toEqual([]);
   });
 
+  test('a closed port that is not registered never appears although its first read is slow', async () => {
+    const { host, exec, start } = await setUp();
+    start([]);
+    await host.clock.advance(10_000);
+    await host.registrator.stop('deregister-all');
+    exec.durationMs = 2500;
+    await host.restartRegistrator();
+    for (let i = 0; i < 8; i++) expect(await host.portsAfter(400)).toEqual([]);
+  });
+
+  test('a paused container, which cannot be read, is registered at once', async () => {
+    const { host, start, checks } = await setUp({ waitForPort: false });
+    const id = start(open);
+    await host.clock.advance(100);
+    await host.registrator.stop('deregister-all');
+    await host.restartRegistrator(() => host.engine.pause(id), { waitForPort: true });
+    await host.clock.advance(100);
+    expect(checks()).toMatchObject([{ Output: expect.stringContaining('paused') }]);
+  });
+
+  test('a slow read does not keep an unhealthy container in DNS', async () => {
+    const { host, exec, start } = await setUp({ waitForPort: false });
+    const id = start(open, { healthcheck });
+    host.engine.setHealth(id, 'healthy');
+    expect(await host.portsAfter(100)).toEqual([8080]);
+    exec.durationMs = 2500;
+    await host.restartRegistrator(() => host.engine.setHealth(id, 'unhealthy'), { waitForPort: true });
+    expect(await host.portsAfter(100)).toEqual([]);
+  });
+
   test('turning the wait off removes the check', async () => {
     const { host, start } = await setUp();
     start([]);
@@ -427,6 +457,18 @@ describe('a sidecar', () => {
     expect(await host.portsAfter(100)).toEqual([8081]);
   });
 
+  test('with NET_ADMIN does not end the wait of a later run, whose network namespace is new', async () => {
+    const { host, start } = await setUp();
+    const id = start([]);
+    const sidecar = host.engine.run({ name: 'rules', networkMode: `container:${id}`, hostConfig });
+    expect(await host.portsAfter(100)).toEqual([8080]);
+    host.engine.remove(sidecar);
+    host.engine.stop(id);
+    await host.clock.advance(100);
+    host.engine.start(id);
+    expect(await host.portsAfter(1000)).toEqual([]);
+  });
+
   test('with NET_ADMIN is found if it has exited while the agent was down', async () => {
     const { host, start } = await setUp();
     const networkMode = `container:${start([])}`;
@@ -485,4 +527,14 @@ test.each(['die', 'dieRestarting', 'remove'] as const)('Docker gets no further r
   const count = host.engine.requestCount('exec');
   await host.clock.advance(10_000);
   expect(host.engine.requestCount('exec')).toBe(count);
+});
+
+test.each([
+  ['127.0.0.1', []],
+  ['', ['starting']],
+])('with -ip %j, a loopback listener on the host network has the wait states %j', async (ip, expected) => {
+  const { host, start, states } = await setUp({ ip });
+  start(['127.0.0.1:80'], { networkMode: 'host', labels: { SERVICE_PORT: '80' } });
+  await host.clock.advance(100);
+  expect([host.registrator.status().services.length, states()]).toEqual([1, expected]);
 });
