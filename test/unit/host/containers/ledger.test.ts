@@ -65,7 +65,12 @@ test.each<[string, history: string, Setup, fault: string | undefined]>([
     {},
     'crashed',
   ],
-  ['a loop whose last start was missed', `${crashes(2)}, disconnect, start, connect, crash 1`, {}, 'restart-loop'],
+  [
+    'a loop whose last start was missed',
+    `${crashes(2)}, disconnect, start, connect, crash 1, start`,
+    {},
+    'restart-loop',
+  ],
   ['a start long after a loop', `${crashes(3, 100)}, wait 130, start`, {}, undefined],
 ])('the fault after %s', async (_, history, setup, fault) => {
   expect((await PlayedHost.play(history, setup)).verdict.fault).toBe(fault);

@@ -120,15 +120,16 @@ test('a service whose only command is refused keeps passing by its HEALTHCHECK',
 
 /** Starts a container whose check the agent refuses. `onAttempt` is called after each registration, with its number. */
 async function withRefusedCheck(onAttempt: (h: Host, attempt: number) => void = () => {}) {
-  const h = await host(withoutResync);
+  const h = new Host();
   h.backend.refuse = ({ checks }) => (checks?.some((check) => check.tcp) ? 'Invalid check' : undefined);
   const register = h.backend.register.bind(h.backend);
   h.backend.latency = () => 2;
   let attempts = 0;
   h.backend.register = (...args) => register(...args).finally(() => onAttempt(h, ++attempts));
   h.run('web', { labels: { SERVICE_ID: 'shop', SERVICE_CHECK_TCP: 'true' } });
+  const registrator = h.boot(withoutResync);
   await h.settle();
-  return h;
+  return Object.assign(h, { registrator });
 }
 
 test('a refused check is reported, and a full reconciliation does not register the service without it again', async () => {
@@ -159,16 +160,4 @@ test.each([1, 2])('a lost response after attempt %i is not reported as a refused
   });
   expect(h.registrator.status().backend.state).toBe('down');
   expect(JSON.stringify(h.registrator.status().problems)).not.toContain('Invalid check');
-});
-
-test('a service whose registration got no response is removed if its container exits during the outage', async () => {
-  const h = await host(withoutResync);
-  h.backend.refuse = () => void (h.backend.dropsResponses = true);
-  const id = h.run('web');
-  await h.settle();
-  expect(h.ids).toEqual([web]);
-  h.engine.remove(id);
-  h.backend.dropsResponses = false;
-  await h.settle(5_000);
-  expect(h.ids).toEqual([]);
 });

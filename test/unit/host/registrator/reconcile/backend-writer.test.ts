@@ -223,3 +223,15 @@ test('a change of health is written at once while the container is stopping', as
   await h.settle();
   expect(h.check(web, 'health')?.status).toBe('critical');
 });
+
+test('a renamed container that has become unhealthy is never registered as passing', async () => {
+  const { h, id } = await setUp();
+  h.engine.setHealth(id, 'healthy');
+  await h.settle();
+  h.engine.silently(() => h.engine.setHealth(id, 'unhealthy'));
+  h.engine.rename(id, 'shop');
+  await h.settle();
+  expect(h.backend.definitions.get('reghost:shop:80')!.checks).toContainEqual(
+    expect.objectContaining({ id: 'service:reghost:shop:80:health', status: 'critical' }),
+  );
+});

@@ -177,6 +177,16 @@ describe('registration', () => {
     expect((await host.explain('db')).notes).toEqual([expect.stringContaining(`moved from ${port} to ${moved}`)]);
   });
 
+  test('a successor gets the cluster port of a container that has stopped and still exists', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('old', unpublished);
+    const port = host.clusterPortOf('reghost:old:5432');
+    host.engine.stop('old');
+    await host.settle();
+    await host.start('new', unpublished);
+    expect(host.clusterPortOf('reghost:new:5432')).toBe(port);
+  });
+
   test('the move of a cluster port is logged once', async () => {
     const host = await new HostWithTable().startAgent();
     await host.start('db', unpublished);
@@ -274,6 +284,17 @@ describe('registration', () => {
     host.table.isFailing = false;
     await host.settle(11_000);
     expect(host.ids).toEqual(['reghost:db:5432', 'reghost:web:80']);
+  });
+
+  test('a container on a former cluster port is registered once the host translates no ports at all', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    host.engine.nextHostPort = host.clusterPortOf('reghost:db:5432');
+    host.table.isFailing = true;
+    await host.start('web', { published: chosenPort });
+    host.table.hasClusterPorts = false;
+    await host.settle(11_000);
+    expect(host.ids).toContain('reghost:web:80');
   });
 
   test('a full disk delays only the services that need a new cluster port', async () => {
@@ -442,6 +463,18 @@ describe('the list of container ports', () => {
     await host.start('first', { labels: { SERVICE_NAME: 'web', SERVICE_ID: 'shared' } });
     await host.start('second', { labels: { SERVICE_NAME: 'web', SERVICE_ID: 'shared' } });
     expect(host.ports).toMatchObject([{ serviceId: 'shared', address: '172.17.0.2' }]);
+  });
+
+  test('a container that takes the ID of another service name gets its entry only with its registration', async () => {
+    const host = await new HostWithTable().startAgent({ deregister: { kind: 'never' } });
+    await host.start('old', { labels: { SERVICE_NAME: 'billing', SERVICE_ID: 'shared' } });
+    host.engine.stop('old');
+    await host.settle();
+    host.backend.latency = () => 200;
+    await host.start('new', { labels: { SERVICE_NAME: 'mail', SERVICE_ID: 'shared' } });
+    expect([host.backend.services.get('shared')!.name, host.listed]).toEqual(['billing', []]);
+    await host.settle(1000);
+    expect([host.backend.services.get('shared')!.name, host.listed]).toEqual(['mail', ['shared']]);
   });
 
   test('after a rename, the former ID keeps its entry until the new one is registered', async () => {

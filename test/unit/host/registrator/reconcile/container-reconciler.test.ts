@@ -166,3 +166,20 @@ test('a removed container whose services are deregistered is no longer listed', 
   await h.settle();
   expect(h.registrator.trackedContainers()).toEqual([]);
 });
+
+test('a paused container without a service has no reported state', async () => {
+  const h = await host();
+  h.engine.pause(h.run('worker', { published: {} }));
+  await h.settle();
+  expect(h.registrator.trackedContainers().map(({ reportedState }) => reportedState)).toEqual([undefined]);
+});
+
+test('a container that was only seen waiting for its restart says why it has no service', async () => {
+  const h = new Host();
+  h.engine.dieRestarting(h.run('web'));
+  const registrator = h.boot({ deregister: { kind: 'on-success' } });
+  await h.settle();
+  expect(registrator.trackedContainers()).toMatchObject([
+    { services: [], skipped: [{ reason: expect.stringContaining('restarting') }] },
+  ]);
+});

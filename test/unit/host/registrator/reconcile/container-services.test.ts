@@ -160,11 +160,12 @@ test('a container that loses its ID to the default ID of another one names that 
 test('a container that waits for its default ID does not block the other containers', async () => {
   const h = await host();
   h.backend.addForeign(web, 'foreign');
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, isFromFile: true });
   h.run('web');
   await h.settle();
   h.run('shop', { labels: { SERVICE_ID: 'shop' } });
   await h.settle();
-  expect(h.ids).toEqual([web, 'shop']);
+  expect([h.ids, h.registrator.status().problems]).toMatchObject([[web, 'shop'], [{ container: 'web' }]]);
 });
 
 test('a container that has exited does not take its default ID from a running one', async () => {
@@ -186,6 +187,7 @@ test("a temporary failure of the family's alias is retried, and is not described
   const labels = { 'com.amazonaws.ecs.task-definition-family': 'shop', SERVICE_PORT: '80' };
   h.engine.run({ name: 'web', networkMode: 'host', exposed: ['80/tcp', '81/tcp'], labels });
   await h.settle();
+  expect(JSON.stringify(h.registrator.status().problems)).not.toContain('service:write');
   h.backend.refuse = () => undefined;
   await h.settle(5000);
   expect([...h.backend.services.values()].map(({ name }) => name)).toContain('shop');

@@ -196,12 +196,16 @@ describe('there is no wait', () => {
     expect(await host.portsAfter(300_000)).toEqual([8080]);
   });
 
-  test('if a sidecar has removed itself before the owner of its network is mapped', async () => {
+  test.each([
+    ['the first inspection', 1],
+    ['every inspection', Infinity],
+  ])('if a sidecar has removed itself while %s of its owner is slow', async (_title, count) => {
     const { host, start } = await setUp();
     const inspect = host.engine.inspectContainer.bind(host.engine);
     const id = start(['0.0.0.0:15001']);
+    let inspections = 0;
     host.engine.inspectContainer = async (ref, signal) => {
-      if (ref === id) await sleep(host.clock, 100);
+      if (ref === id && ++inspections <= count) await sleep(host.clock, 100);
       return await inspect(ref, signal);
     };
     const hostConfig = { CapAdd: ['NET_ADMIN'] };
@@ -384,6 +388,17 @@ describe('at a start of the agent', () => {
     expect(await host.portsAfter(100)).toEqual([]);
   });
 
+  test('a closed port that was listed stays in DNS while the search for a sidecar fails', async () => {
+    const { host, exec, start } = await setUp({ waitForPort: false });
+    start([]);
+    await host.clock.advance(100);
+    exec.durationMs = 200;
+    await host.restartRegistrator(undefined, { waitForPort: true });
+    await host.clock.advance(100);
+    host.engine.listContainers = () => Promise.reject(new Error('the request has timed out'));
+    expect(await host.portsAfter(2000)).toEqual([8080]);
+  });
+
   test('turning the wait off removes the check', async () => {
     const { host, start } = await setUp();
     start([]);
@@ -537,4 +552,11 @@ test.each([
   start(['127.0.0.1:80'], { networkMode: 'host', labels: { SERVICE_PORT: '80' } });
   await host.clock.advance(100);
   expect([host.registrator.status().services.length, states()]).toEqual([1, expected]);
+});
+
+test('the output for an unused port does not list the working ports as alternatives', async () => {
+  const { host, start, checks } = await setUp();
+  start(open, { published: twoPorts, labels: { SERVICE_ID: '' } });
+  await host.clock.advance(1000);
+  expect(checks()).toMatchObject([{ Output: 'nothing in the container listens on port 81' }]);
 });
