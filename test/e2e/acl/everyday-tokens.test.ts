@@ -78,7 +78,7 @@ describe('a new cluster', () => {
     await lock(`-id=${other} -release`);
     // A renewal that arrives late must not leave a lock behind.
     expect([await lock(`-id=${other} -renew`), await entries()]).toEqual([expect.stringMatching(/^busy/), []]);
-    expect(await lock('-id=3', 'viewer')).toMatch(/^unavailable .*Permission denied/);
+    expect(await lock('-id=3', 'viewer')).toMatch(/^denied .*Permission denied/);
   });
 
   test.each(['viewer', 'deploy'])('%s.token reads no secrets and cannot operate the cluster', async (kind) => {

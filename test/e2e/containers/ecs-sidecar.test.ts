@@ -168,7 +168,10 @@ describe('the life cycle of a task', { timeout: timeoutMs }, () => {
 
     web['Health'] = { status: 'UNHEALTHY', exitCode: 1, output: 'the database is down' };
     await waitForStatus('shop', 'critical');
-    await waitUntil('the output', async () => JSON.stringify(await instances('shop')).includes('the database is down'));
+    await waitUntil('the output', async () =>
+      (await agent.get('/v1/agent/registrator')).text.includes('the database is down'),
+    );
+    expect(JSON.stringify(await instances('shop'))).not.toContain('the database is down');
     web['Health'] = { status: 'HEALTHY' };
     await waitForStatus('shop', 'passing');
   });
