@@ -148,7 +148,9 @@ describe.skipIf(skip).concurrent('container lifecycle', { timeout: 4 * limitMs }
     expect(await cli('drain -wait=0s -min-healthy=1 api-1')).toMatchObject({ code: 0 });
     await untilInDns('api', 1);
     await cli('maint -enable -service=api-1 -reason=disk');
-    expect((await checksOf(fixture.agent))[`_service_maintenance:${idOf('api-1')}`]?.Notes).toBe('disk');
+    expect((await checksOf(fixture.agent))[`_service_maintenance:${idOf('api-1')}`]?.Notes).toMatch(
+      /^disk\nDrained with /,
+    );
   });
 
   test('a drain and a stop signal cover the containers that share the network', async ({ expect }) => {
