@@ -267,7 +267,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     await expectNoLeftovers();
   });
 
-  test('the example of calls by name says so if the agent cannot load its rules', async () => {
+  test('the example of calls by name says so if the agent cannot load its rules', { tags: 'release' }, async () => {
     onTestFinished(removeExamples, timeout);
     writeFileSync(join(directory, 'limited.yaml'), 'services: { portolan: { cap_add: !override [SETUID, SETGID] } }');
     await inFirstTerminal(start.replace(' up --build', ` -f ${directory}/limited.yaml up`));

@@ -132,7 +132,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     ['add 10.0.0.12 server', [1, 1, 0]],
     ['cli cluster tokens secrets', [1, 0, 0]],
     ['ps -p shop', [1, 1, 1]],
-  ])('"%s" logs in once to each host that it needs', async (command, expected) => {
+  ])('"%s" logs in once to each host that it needs', inRelease, async (command, expected) => {
     // A rule without a target only counts packets.
     const rule = 'INPUT -p tcp --dport 22 --syn';
     for (const host of deployment.hosts) await host.sh(`iptables -I ${rule}`);
@@ -222,7 +222,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     },
   );
 
-  test('a rotated token is revoked, and its successor works', async () => {
+  test('a rotated token is revoked, and its successor works', inRelease, async () => {
     const previous = deployment.token('deploy');
     await fromManual('guides/workstation.md', 'Rotate a token');
     const readSelf = (token: string): Promise<string> =>
@@ -280,7 +280,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     },
   );
 
-  test('replacing the agents fails no connection and changes no registration', async () => {
+  test('replacing the agents fails no connection and changes no registration', inRelease, async () => {
     // A service that was registered again, or a check that failed for a moment, has a new index.
     const registrations = async (): Promise<unknown> =>
       (await deployment.read<Instance[]>(deployment.hosts[0], 'health/service/shop-web')).map(({ Service, Checks }) => [
@@ -303,7 +303,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     expect(await registrations()).toEqual(before);
   });
 
-  test('Prometheus scrapes every agent as the manual describes, and the CLI still works', async () => {
+  test('Prometheus scrapes every agent as the manual describes, and the CLI still works', inRelease, async () => {
     const { clusterDirectory: cwd, onLan } = deployment.workstation;
     const page = await readFile(join(repository, 'docs/operations/monitoring.md'), 'utf8');
     await writeFile(

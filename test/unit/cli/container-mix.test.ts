@@ -55,12 +55,7 @@ async function nodePageView({ client }: MixedHost) {
 const countIn = (text: string): number =>
   Number(/(\d+) containers? (?:on \S+ )?(?:is |are )?failing/.exec(text)?.[1] ?? 0);
 
-const mixes = [
-  ['one container of each kind', oneOfEachKind()],
-  ...Array.from({ length: 12 }, (_, index) => [`the seed ${index + 1}`, generateContainers(index + 1)] as const),
-] as const;
-
-test.each(mixes)('every view counts and names the failing containers of %s', async (_, planned) => {
+async function expectFailuresInEveryView(planned: readonly PlannedContainer[]): Promise<void> {
   const host = await start(planned);
   const registered = host.containers.filter(({ registeredAs }) => registeredAs.length > 0);
   expect(registered).toEqual(host.containers.filter(({ kind }) => kindOf(kind).isRegistered));
@@ -100,7 +95,16 @@ test.each(mixes)('every view counts and names the failing containers of %s', asy
   for (const names of [...shownAsFailing, overview.failingContainers.map(({ name }) => name)])
     expect(names.toSorted()).toEqual(failed.toSorted());
   if (failed.length === 0) expect(naming['doctor -cluster']).toMatch(/^No problems found on 1 host\./);
-});
+}
+
+test('every view counts and names the failing containers among one of each kind', () =>
+  expectFailuresInEveryView(oneOfEachKind()));
+
+test.each(Array.from({ length: 12 }, (_, index) => index + 1))(
+  'every view counts and names the failing containers of the seed %i',
+  { tags: 'ci' },
+  (seed) => expectFailuresInEveryView(generateContainers(seed)),
+);
 
 test('a restart loop that has ended follows the current faults, and is no warning', async () => {
   const host = await start(

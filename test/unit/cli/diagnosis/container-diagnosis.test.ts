@@ -38,38 +38,43 @@ async function ask(host: MixedHost, name: string, { hasDocker = true } = {}) {
 
 const works = ({ truth }: MixedContainer): boolean => truth === 'healthy';
 
-test.each([0, 1, 2, 3, 4, 5, 6, 7, 8])(
-  'each container of mix %i gets its true verdict by all its names',
-  async (seed) => {
-    const host = await start(seed === 0 ? oneOfEachKind() : generateContainers(seed));
-    for (const container of host.containers) {
-      const { name, id, kind, compose, registeredAs } = container;
-      for (const own of [name, id, id.slice(0, 12)]) {
-        const { hasFailed, findings, dialed, output } = await ask(host, own);
-        expect(hasFailed, `${kind}: ${output}`).toBe(!works(container));
-        const critical = findings.filter(({ severity }) => severity === 'critical');
-        expect([...new Set(critical.map((it) => it.container))], output).toEqual(works(container) ? [] : [name]);
-        if (registeredAs.length === 0 || kind === 'udp-service') expect(dialed, output).toEqual([]);
-        if (works(container)) expect(output).not.toMatch(/Publish it|start it|SERVICE_NAME/);
-        if (works(container) && registeredAs.length === 0) expect(output).toContain('No service is registered');
-      }
-
-      const replicas = host.containers.filter(
-        (it) => it === container || (compose && it.compose?.service === compose.service),
-      );
-      const ofCompose = compose ? [compose.service, `${compose.project}-${compose.service}`] : [];
-      for (const shared of [...ofCompose, ...registeredAs]) {
-        const { hasFailed, findings, output } = await ask(host, shared);
-        // A container in a restart loop is not in DNS, and a healthy replica takes the calls.
-        expect(hasFailed, `${kind}: ${output}`).toBe(!replicas.some(works));
-        if (ofCompose.includes(shared) && !works(container))
-          expect(
-            findings.map((it) => it.container),
-            output,
-          ).toContain(name);
-      }
+async function expectTrueVerdicts(planned: readonly PlannedContainer[]): Promise<void> {
+  const host = await start(planned);
+  for (const container of host.containers) {
+    const { name, id, kind, compose, registeredAs } = container;
+    for (const own of [name, id, id.slice(0, 12)]) {
+      const { hasFailed, findings, dialed, output } = await ask(host, own);
+      expect(hasFailed, `${kind}: ${output}`).toBe(!works(container));
+      const critical = findings.filter(({ severity }) => severity === 'critical');
+      expect([...new Set(critical.map((it) => it.container))], output).toEqual(works(container) ? [] : [name]);
+      if (registeredAs.length === 0 || kind === 'udp-service') expect(dialed, output).toEqual([]);
+      if (works(container)) expect(output).not.toMatch(/Publish it|start it|SERVICE_NAME/);
+      if (works(container) && registeredAs.length === 0) expect(output).toContain('No service is registered');
     }
-  },
+
+    const replicas = host.containers.filter(
+      (it) => it === container || (compose && it.compose?.service === compose.service),
+    );
+    const ofCompose = compose ? [compose.service, `${compose.project}-${compose.service}`] : [];
+    for (const shared of [...ofCompose, ...registeredAs]) {
+      const { hasFailed, findings, output } = await ask(host, shared);
+      // A container in a restart loop is not in DNS, and a healthy replica takes the calls.
+      expect(hasFailed, `${kind}: ${output}`).toBe(!replicas.some(works));
+      if (ofCompose.includes(shared) && !works(container))
+        expect(
+          findings.map((it) => it.container),
+          output,
+        ).toContain(name);
+    }
+  }
+}
+
+test('one container of each kind gets its true verdict by all its names', () => expectTrueVerdicts(oneOfEachKind()));
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  'each container of mix %i gets its true verdict by all its names',
+  { tags: 'ci' },
+  (seed) => expectTrueVerdicts(generateContainers(seed)),
 );
 
 describe('a container that has ended and never had a service', () => {

@@ -109,7 +109,7 @@ test.each([
   '"a',
   '://:1?',
   '@',
-])('redaction of a megabyte of %j finishes', { tags: 'ci' }, (unit) => {
+])('redaction of a megabyte of %j finishes', { tags: 'release' }, (unit) => {
   const repeated = unit.repeat(1_000_000 / unit.length);
   for (const prefix of ['', '"', ' -', ' -token ', '://', 'authorization:']) {
     expect(withoutSecrets(`?token=s3cret ${prefix}${repeated}`, [])).toMatch(/^\?token=<hidden> /);
@@ -118,7 +118,7 @@ test.each([
 
 test.each(['exec: "', 'exec: "a b": stat ', '\\"', 'executable file `', ': ', '/v1/acl/token/'])(
   'redaction of a published megabyte of %j finishes',
-  { tags: 'ci' },
+  { tags: 'release' },
   (unit) => {
     const repeated = unit.repeat(1_000_000 / unit.length);
     for (const prefix of ['', 'exec: "', 'exec: "a b": stat ', 'executable file `']) {
