@@ -1,7 +1,7 @@
-/** Formats a host's timeline events as text. */
-import { isCheckEvent, isFailedExit, portWaitNamed, type TimelineEvent } from '../base/model/index.ts';
+/** Selects and words the events of a host's timeline, for the web UI and `portolan top`. */
+import { isCheckEvent, isFailedExit, marksFailure, portWaitNamed, type TimelineEvent } from '../base/model/index.ts';
 import { faultLabelOf } from './findings/deployed-findings.ts';
-import { isHarmlessPortWait } from './port-waits.ts';
+import { type State, stateOf } from './health-states.ts';
 
 /** The time window before a check's status change in which other events are listed as possible causes, in ms. */
 const beforeMs = 60_000;
@@ -39,17 +39,14 @@ export function describeEvent(event: TimelineEvent): string {
   }
 }
 
-function describeResult({
-  from,
-  to,
-  hadResult,
-  wasStarting,
-  isStarting,
-  check,
-  previousOutput,
-}: TimelineEvent): string {
+/** Returns whether the check only says that a port is starting or unused. */
+const isHarmlessPortWait = ({ check = '' }: TimelineEvent): boolean =>
+  (portWaitNamed(check) ?? 'failing') !== 'failing';
+
+function describeResult(event: TimelineEvent): string {
+  const { from, to, hadResult, wasStarting, isStarting } = event;
   if (isStarting) return 'is in the start period of its HEALTHCHECK';
-  const isFirst = hadResult === false || wasStarting === true || isHarmlessPortWait(check, previousOutput);
+  const isFirst = hadResult === false || wasStarting === true || isHarmlessPortWait(event);
   return isFirst ? `had its first check result: ${to}` : `changed from ${from} to ${to}`;
 }
 
@@ -58,6 +55,27 @@ function describeExit({ cause, exitCode, restartLoop }: TimelineEvent): string {
   if (cause === 'stopped') return exitCode === 0 ? 'was stopped' : `was stopped, with exit code ${exitCode}`;
   if (isFailedExit(cause)) return `${faultLabelOf(cause)}, with exit code ${exitCode}${loop}`;
   return `${exitCode === 0 ? 'exited' : `exited with code ${exitCode}`}${loop}`;
+}
+
+/** Returns the state that decides an event's colour and symbol. */
+export function stateOfEvent(event: TimelineEvent): State {
+  const { kind, to, health, hasResult, isDuringStop } = event;
+  if (marksFailure(event)) return 'critical';
+  if (to === undefined)
+    return ['stopping', 'ended', 'paused', 'gone', 'maintenance-started'].includes(kind) ? 'stopping' : 'passing';
+  const isExpected = isDuringStop || health === 'stopped' || hasResult === false || isHarmlessPortWait(event);
+  return to !== 'passing' && isExpected ? 'stopping' : stateOf(to);
+}
+
+/** Omits a container's events between the first and the last exit of each restart loop, which would fill a list. */
+export function withoutRepetitions(events: readonly TimelineEvent[]): readonly TimelineEvent[] {
+  const loopSinceMs = new Map<string, number>();
+  const isKept = ({ container, at, restartLoop }: TimelineEvent): boolean => {
+    if (at > (loopSinceMs.get(container) ?? Infinity)) return false;
+    if (restartLoop !== undefined) loopSinceMs.set(container, restartLoop.since);
+    return true;
+  };
+  return events.toReversed().filter(isKept).reverse();
 }
 
 /**

@@ -1,15 +1,4 @@
-/** Interprets the critical check that keeps a service out of DNS until its port listens. */
-import { portWaitNamed, type PortWaitState } from '../base/model/index.ts';
-
-/** Returns the state of the wait that an alias check quotes. An event of the timeline has only the check's output. */
-export const aliasedPortWaitOf = (output = ''): PortWaitState | undefined =>
-  portWaitNamed(/^Aliased check "([^"]*)" failing/.exec(output)?.[1] ?? '');
-
-/** Returns whether a critical result in the timeline only says that a port is starting or unused. */
-export function isHarmlessPortWait(checkName = '', output = ''): boolean {
-  const state = portWaitNamed(checkName) ?? aliasedPortWaitOf(output);
-  return state === 'starting' || state === 'unused';
-}
+/** Words the remedy for the critical check that keeps a service out of DNS until its port listens. */
 
 /** @param port The port inside the container. */
 export function closedPortRemedy(port: number, state: 'unused' | 'failing'): string {

@@ -357,7 +357,8 @@ export class LocalState {
     const hasFirstResult = (!detailsBefore.hasResult || detailsBefore.isStarting) && !entry.details.isStarting;
     const turned = (): void => {
       const detailedBefore = detailedCheckOf({ check: before, details: detailsBefore });
-      if (before.Status !== status || (status === 'critical' && hasFirstResult && entry.details.hasResult))
+      const isFirstFailure = status === 'critical' && hasFirstResult && entry.details.hasResult;
+      if (before.Status !== status || isFirstFailure || detailsBefore.expectedCause !== entry.details.expectedCause)
         this.#onEvent({ kind: 'turned', check: detailedCheckOf(entry), before: detailedBefore });
     };
     if (before.Status === status && before.Output === Output) {
@@ -384,13 +385,14 @@ export class LocalState {
 
   /** Must be called while the check still has its previous status. */
   #updateDetails(entry: LocalCheck, status: string, result: ResultDetails): void {
-    const { hasResult = true, caveat, isStarting, advice, privateOutput } = result;
+    const { hasResult = true, caveat, isStarting, expectedCause, advice, privateOutput } = result;
     const sinceMs = entry.check.Status === status ? entry.details.sinceMs : this.#clock.wallMs();
     const details: CheckDetails = {
       hasResult,
       ...(sinceMs !== undefined && { sinceMs }),
       ...(caveat && { caveat }),
       ...(isStarting && { isStarting }),
+      ...(expectedCause && { expectedCause }),
       ...(advice && { advice }),
       ...(privateOutput && !this.#options.discardCheckOutput && { privateOutput }),
     };

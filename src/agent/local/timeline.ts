@@ -8,11 +8,20 @@ import {
   awaitsResult,
   checkTypeName,
   type DetailedCheck,
+  isStarting,
   maintenanceOf,
   type NodeService,
+  type RecordedHealth,
   type TimelineEvent,
+  withoutUnusedPorts,
 } from '../../base/model/index.ts';
-import { History, type HistoryFilter, type LedgerChange, type NewEvent } from '../../host/containers/index.ts';
+import {
+  History,
+  type HistoryFilter,
+  type LedgerChange,
+  type NewEvent,
+  withStops,
+} from '../../host/containers/index.ts';
 import { isStateCheckId, managedCheckId, ownershipOf, shortId } from '../../host/registrator/index.ts';
 import type { LocalState, LocalStateEvent } from './local-state.ts';
 
@@ -26,6 +35,8 @@ type CheckEvent = Exclude<LocalStateEvent, { readonly service: NodeService }>;
 export class Timeline extends ChangeIndex {
   readonly #clock: Clock;
   readonly #history = new History();
+  /** The last event of each service by its ID, and that of the node's checks by "". */
+  readonly #lastEvents = new Map<string, { readonly index: number; readonly health: RecordedHealth }>();
   #lastRegistration: Pick<TimelineEvent, 'index' | 'serviceId' | 'at'> | undefined;
 
   constructor(clock: Clock) {
@@ -34,7 +45,18 @@ export class Timeline extends ChangeIndex {
   }
 
   read(filter: HistoryFilter): readonly TimelineEvent[] {
-    return this.#history.read(filter);
+    // A stop can have begun before the selected time.
+    const events = withStops(this.#history.read({ ...filter, since: -Infinity }), this.#clock.wallMs());
+    return (filter.withChecks ? this.#withCurrentHealth(events) : events).filter(({ at }) => at > filter.since);
+  }
+
+  /** The history can drop a service's last event before an older one, which must then have the current health. */
+  #withCurrentHealth(events: readonly TimelineEvent[]): readonly TimelineEvent[] {
+    const newest = new Map(events.map((event) => [event.health && event.serviceId, event]));
+    return events.map((event) => {
+      const last = newest.get(event.serviceId) === event && this.#lastEvents.get(event.serviceId);
+      return last ? { ...event, health: last.health } : event;
+    });
   }
 
   recordLedgerChange(change: LedgerChange): void {
@@ -44,15 +66,16 @@ export class Timeline extends ChangeIndex {
 
   /** @param state The local state after the event. */
   recordLocalEvent(event: LocalStateEvent, state: State): void {
-    if ('service' in event) this.#recordServiceEvent(event.kind, event.service);
+    if ('service' in event) this.#recordServiceEvent(event.kind, event.service, state);
     else this.#recordCheckEvent(event, state);
     this.increment();
   }
 
-  #recordServiceEvent(kind: TimelineEvent['kind'], service: NodeService): void {
+  #recordServiceEvent(kind: TimelineEvent['kind'], service: NodeService, state: State): void {
     const at = this.#clock.wallMs();
     const subject = { kind, container: this.#containerOf(service), service: service.Service, serviceId: service.ID };
-    const index = this.#history.add({ ...subject, ...(kind === 'registered' && { hasCheck: false }) }, at);
+    const index = this.#add({ ...subject, ...(kind === 'registered' && { hasCheck: false }) }, state);
+    if (kind === 'gone') this.#lastEvents.delete(service.ID);
     if (kind === 'registered') this.#lastRegistration = { index, serviceId: service.ID, at };
   }
 
@@ -64,11 +87,13 @@ export class Timeline extends ChangeIndex {
       kind === 'check-set' && !before && last?.serviceId === serviceId && at - last.at <= registrationMs;
     if (isInitial) this.#history.amend(last.index, { hasCheck: true });
     // A new check gets its first event with its result. The first result of an alias only repeats other checks.
-    if (isInitial && lacksResult(check)) return;
-    if (kind === 'turned' && before?.Status === check.Status && (isRemark(check) || check.Type === 'alias')) return;
+    const isRepeated =
+      kind === 'turned' && before?.Status === check.Status && (isRemark(check) || check.Type === 'alias');
+    if (isInitial || isRepeated) this.#amendHealth(serviceId, state);
+    if (isRepeated || (isInitial && lacksResult(check))) return;
     const container = this.#containerOf(state.services.get(serviceId)?.service);
     const recorded: NewEvent = {
-      ...{ kind, container, service: check.ServiceName, serviceId, check: check.Name, checkId: CheckID },
+      ...{ kind, container, service: check.ServiceName, serviceId, check: check.Name },
       ...(before && { from: before.Status, previousOutput: before.Output }),
       ...(after && { to: after.Status, output: after.Output }),
       ...(before && lacksResult(before) && { hadResult: false }),
@@ -76,9 +101,26 @@ export class Timeline extends ChangeIndex {
       ...(before?.isStarting === true && { wasStarting: true }),
       ...(after?.isStarting === true && { isStarting: true }),
       ...(isStateCheckId(CheckID, serviceId) && { isStateCheck: true }),
-      ...(isInitial ? { isInitial } : changesStatus(event, state) && { changesStatus: true }),
+      ...(isInitial && { isInitial }),
     };
-    this.#history.add(recorded, at);
+    this.#add(recorded, state);
+  }
+
+  /** @returns The index of the event. */
+  #add(event: NewEvent, state: State): number {
+    const health = healthOf(state.detailedChecksOf(event.serviceId));
+    const previousHealth = this.#lastEvents.get(event.serviceId)?.health ?? 'unchecked';
+    const index = this.#history.add({ ...event, health, previousHealth }, this.#clock.wallMs());
+    this.#lastEvents.set(event.serviceId, { index, health });
+    return index;
+  }
+
+  /** For a change that only completes the last event, such as the first output of a check that was just added. */
+  #amendHealth(serviceId: string, state: State): void {
+    const { index = 0 } = this.#lastEvents.get(serviceId) ?? {};
+    const health = healthOf(state.detailedChecksOf(serviceId));
+    this.#history.amend(index, { health });
+    this.#lastEvents.set(serviceId, { index, health });
   }
 
   /** Returns the container name of a service that the registrator created. */
@@ -100,15 +142,22 @@ function sidesOf(event: CheckEvent): readonly [before?: DetailedCheck | undefine
 const isRemark = (check: DetailedCheck): boolean =>
   checkTypeName(check) === '' && check.CheckID !== managedCheckId.health(check.ServiceID);
 
-const lacksResult = (check: DetailedCheck): boolean => awaitsResult(check) && !isRemark(check);
+const lacksResult = (check: DetailedCheck): boolean =>
+  check.expectedCause === 'port-wait' || (awaitsResult(check) && !isRemark(check));
 
-/** A container that stops or is paused becomes critical because it gets a check, although no result changes. */
-function changesStatus(event: CheckEvent, state: State): boolean {
-  const { CheckID, ServiceID } = event.check;
-  if (event.kind === 'turned' || ServiceID === '') return false;
-  const others = state.detailedChecksOf(ServiceID).filter((it) => it.CheckID !== CheckID && !maintenanceOf(it));
-  const statusWith = (check: DetailedCheck | undefined): string | undefined =>
-    ['critical', 'warning'].find((status) => [...others, check].some((it) => it?.Status === status));
-  const [before, after] = sidesOf(event);
-  return statusWith(before) !== statusWith(after);
+/** @param all The checks of one service, or those of the node. */
+function healthOf(all: readonly DetailedCheck[]): RecordedHealth {
+  if (all.some(({ expectedCause }) => expectedCause === 'stopping')) return 'stopped';
+  if (all.some(({ expectedCause }) => expectedCause === 'paused')) return 'paused';
+  // The check of the container's state says nothing about health while it passes.
+  const checks = all.filter(
+    (it) => !maintenanceOf(it) && !(it.Status === 'passing' && isStateCheckId(it.CheckID, it.ServiceID)),
+  );
+  const counted = withoutUnusedPorts(checks);
+  const critical = counted.filter(({ Status }) => Status === 'critical');
+  if (!critical.every(lacksResult) && !isStarting(checks)) return 'critical';
+  if (counted.length < checks.length) return 'unused';
+  if (critical.length === 0 && counted.some(({ Status }) => Status === 'warning')) return 'warning';
+  if (all.some((check) => maintenanceOf(check))) return 'maintenance';
+  return critical.length > 0 ? 'pending' : checks.length > 0 ? 'passing' : 'unchecked';
 }

@@ -16,6 +16,8 @@ export interface CheckDetails {
   readonly caveat?: CheckCaveat;
   /** Set if the check mirrors a HEALTHCHECK whose status in Docker is `starting`. */
   readonly isStarting?: boolean;
+  /** Why a critical status is no failure: the container is paused or stopping, or an alias repeats the wait for a port. */
+  readonly expectedCause?: 'paused' | 'stopping' | 'port-wait';
   /** The usual cause of the failure. The output ends with it too. */
   readonly advice?: string;
   /** The complete output of a failure, if the catalog has only the agent's own words. */

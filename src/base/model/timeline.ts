@@ -31,6 +31,23 @@ type TimelineKind =
   | 'maintenance-started'
   | 'maintenance-ended';
 
+/**
+ * - `unchecked`: The service has no check.
+ * - `pending`: A check has no result yet, or the container is starting.
+ * - `unused`: The instance is out of DNS because its port is unused.
+ * - `stopped` and `paused`: It is out of service because its container is stopping or paused.
+ */
+export type RecordedHealth =
+  | 'passing'
+  | 'warning'
+  | 'critical'
+  | 'unchecked'
+  | 'pending'
+  | 'unused'
+  | 'maintenance'
+  | 'stopped'
+  | 'paused';
+
 export interface TimelineEvent {
   /** Increases with every event, and resets when the agent restarts. */
   readonly index: number;
@@ -57,7 +74,6 @@ export interface TimelineEvent {
   readonly hasCheck?: boolean;
   /** Set for check and maintenance events: the check's name. */
   readonly check?: string;
-  readonly checkId?: string;
   /** Set for check events: the old and new status, and the output. */
   readonly from?: string;
   readonly to?: string;
@@ -73,17 +89,32 @@ export interface TimelineEvent {
   readonly isStateCheck?: true;
   /** Set for `check-set` if the check was registered with its service. */
   readonly isInitial?: true;
-  /** Set for `check-set` and `check-removed` if they have changed the status of the service. */
-  readonly changesStatus?: true;
+  /** The health of the service, or of the node's own checks, after and before the event. */
+  readonly health?: RecordedHealth;
+  readonly previousHealth?: RecordedHealth;
+  /** Set while the container is stopping or stopped in an orderly way, which explains the failures of its checks. */
+  readonly isDuringStop?: true;
 }
+
+/** In a restart loop, even an exit with code 0 is a failure. */
+export const marksFailure = ({ cause, restartLoop }: TimelineEvent): boolean =>
+  isFailedExit(cause) || restartLoop !== undefined;
 
 /** Returns whether a check was added, replaced or removed. */
 export const isCheckEvent = ({ kind }: Pick<TimelineEvent, 'kind'>): boolean =>
   kind === 'check-set' || kind === 'check-removed';
 
+/** Returns the status that the checks have in the catalog, apart from maintenance mode. */
+const statusOf = (health: RecordedHealth = 'passing'): string =>
+  health === 'warning' ? health : ['passing', 'unchecked', 'maintenance'].includes(health) ? 'passing' : 'critical';
+
 /** Returns whether an event sets the status of its service, or that of a check. A first result can leave it critical. */
-const setsStatus = ({ kind, from, to, changesStatus }: TimelineEvent): boolean =>
-  kind === 'registered' || (kind === 'turned' && (from === undefined || from !== to)) || changesStatus === true;
+function setsStatus(event: TimelineEvent): boolean {
+  const { kind, from, to, health, previousHealth, isInitial } = event;
+  // A container that stops or is paused becomes critical because it gets a check, although no result changes.
+  if (isCheckEvent(event)) return !isInitial && statusOf(health) !== statusOf(previousHealth);
+  return kind === 'registered' || (kind === 'turned' && (from === undefined || from !== to));
+}
 
 export type ServiceChange = Pick<TimelineEvent, 'kind' | 'service' | 'serviceId' | 'at' | 'from'>;
 

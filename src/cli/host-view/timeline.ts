@@ -6,7 +6,6 @@ import {
   inOrderOfTime,
   isListedEvent,
   stateOfEvent,
-  stopPeriodsOf,
   withoutRepetitions,
 } from '../../views/index.ts';
 import { widthOf } from '../text-formatting.ts';
@@ -17,9 +16,7 @@ import { type Line, styled } from './styled-text.ts';
 const shownMax = 300;
 
 export function timeline(events: readonly TimelineEvent[], nowMs: number): readonly Line[] {
-  const all = inOrderOfTime(events);
-  const stops = stopPeriodsOf(all);
-  const shown = withoutRepetitions(all.filter(isListedEvent)).slice(-shownMax).reverse();
+  const shown = withoutRepetitions(inOrderOfTime(events).filter(isListedEvent)).slice(-shownMax).reverse();
   if (shown.length === 0) return [[styled('No events since the agent started.', 'dim')]];
   const rows = shown.map((event) => {
     // The subject is the name of the service or check that the event concerns. It is empty for a container event.
@@ -42,7 +39,7 @@ export function timeline(events: readonly TimelineEvent[], nowMs: number): reado
       styled(between),
       container,
       styled(subject === '' ? '  ' : `  ${subject} `),
-      styled(describeEvent(event), styleOf(stateOfEvent(event, stops))),
+      styled(describeEvent(event), styleOf(stateOfEvent(event))),
     ];
   });
 }

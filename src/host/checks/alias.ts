@@ -8,7 +8,7 @@
  * critical status and never recovers.
  */
 import type { Clock, Timer } from '../../base/interfaces/index.ts';
-import type { CheckStatus, HealthCheck, ResultDetails } from '../../base/model/index.ts';
+import { type CheckStatus, type HealthCheck, portWaitOf, type ResultDetails } from '../../base/model/index.ts';
 
 /** The evaluation interval while nothing changes, in ms. */
 const reevaluateMs = 60_000;
@@ -17,10 +17,9 @@ export type AliasedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Status' | 'Ou
   readonly privateOutput?: string | undefined;
 };
 
-interface AliasStatus {
+interface AliasStatus extends Pick<ResultDetails, 'privateOutput' | 'expectedCause'> {
   readonly status: CheckStatus;
   readonly output: string;
-  readonly privateOutput?: string;
 }
 
 /** The services and checks of one node. */
@@ -88,6 +87,8 @@ export function evaluateAlias(target: AliasTarget, view: AliasResult): AliasStat
     const quote = (text: string): string => `Aliased check "${check.Name}" failing: ${text}`;
     const { Status: status, Output: output, privateOutput } = check;
     result = { status, output: quote(output), ...(privateOutput && { privateOutput: quote(privateOutput) }) };
+    if (portWaitOf(check) === 'starting' || portWaitOf(check) === 'unused')
+      result = { ...result, expectedCause: 'port-wait' };
     if (status === 'critical') break;
   }
   return found ? result : { status: 'passing', output: 'No checks found.' };
@@ -152,7 +153,7 @@ export class AliasCheck {
     this.#timer?.cancel();
     this.#timer = this.#clock.after(reevaluateMs, () => this.#evaluate());
     if (this.#view === undefined) return;
-    const { status, ...texts } = evaluateAlias(this.#target, this.#view);
+    const { status, expectedCause, ...texts } = evaluateAlias(this.#target, this.#view);
     // The output is truncated, because two checks that alias each other quote each other's output, which would grow
     // indefinitely.
     const limit = (text: string): string => Buffer.from(text).subarray(0, this.#outputBytesMax).toString();
@@ -161,6 +162,6 @@ export class AliasCheck {
     const last = this.#last;
     if (last?.status === status && last.output === output && last.privateOutput === details?.privateOutput) return;
     this.#last = { status, output, ...details };
-    this.#onStatus(status, output, details);
+    this.#onStatus(status, output, expectedCause ? { ...details, expectedCause } : details);
   }
 }

@@ -2,7 +2,6 @@
  * Tracks which containers are paused, from the check with which the registrator reports a container's state. That check
  * keeps the services critical, so their other checks can wait and keep the status from before the pause.
  */
-import { stateNoteKindOf } from '../../base/model/index.ts';
 
 type PauseListener = (change: 'paused' | 'resumed') => void;
 
@@ -20,8 +19,8 @@ export class ContainerPauses {
   readonly #listeners = new Map<PauseListener, string>();
 
   /** Records the result of a TTL check of a container's service. */
-  record(checkId: string, container: string, status: string, output: string): void {
-    if (status !== 'critical' || stateNoteKindOf(output) !== 'paused') return this.forget(checkId);
+  record(checkId: string, container: string, isPaused: boolean): void {
+    if (!isPaused) return this.forget(checkId);
     if (this.#reports.has(checkId)) return;
     this.#reports.set(checkId, container);
     const count = (this.#reportCounts.get(container) ?? 0) + 1;

@@ -72,8 +72,8 @@ export class History {
     return this.#last;
   }
 
-  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck'>): void {
-    for (const queue of [this.#events, this.#loopEvents]) queue.amend(index, fields);
+  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck' | 'health'>): void {
+    for (const queue of [this.#events, this.#loopEvents, this.#checkEvents]) queue.amend(index, fields);
   }
 }
 
@@ -117,7 +117,7 @@ class EventQueue {
   }
 
   /** Changes an event, if this queue has it. */
-  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck'>): void {
+  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck' | 'health'>): void {
     const entry = this.#entries.get(index);
     if (entry !== undefined) entry.event = { ...entry.event, ...fields };
   }

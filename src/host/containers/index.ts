@@ -16,4 +16,5 @@ export {
   stableRunMs,
 } from './runs.ts';
 export { isStopSignal, requestOfSignal, signalMax, signalNumber, stopSignalOf } from './signals.ts';
+export { withStops } from './stops.ts';
 export { decodeStoredRuns, type StoredRuns } from './stored-runs.ts';

@@ -27,7 +27,7 @@ const memoryKillsMax = 1_000;
 /** How long an exit is listed after its container was restarted or removed, in ms. */
 const retentionMs = 3_600_000;
 /** How long before an exit a signal counts as its cause, in ms. It covers a long `stop_grace_period`. */
-const signalCauseMs = 120_000;
+export const signalCauseMs = 120_000;
 /** How long before or after an exit a lack of memory counts as its cause, in ms. */
 const memoryCauseMs = 5_000;
 /** The time within which the engine sends the last events of `docker stop`, `docker rm -f` or `--rm`, in ms. */

@@ -226,7 +226,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a cluster with 20 containers
 
       await open('dc1/nodes/host-2/timeline', 1);
       await row('shop-web-3').getByText('left maintenance mode').first().waitFor();
-      await page.locator('.lane').filter({ hasText: 'shop-web-3' }).locator('.seg.stopping').first().waitFor();
+      await page.locator('.lane').filter({ hasText: 'shop-web-3' }).locator('.seg.maintenance').first().waitFor();
     },
   );
 

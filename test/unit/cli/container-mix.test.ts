@@ -158,24 +158,23 @@ test('a failing node check is the reason of a critical service, since the time o
 
 test('the timeline shows a pause only while it lasts, and omits the containers of doctor', async () => {
   const host = await start(planContainers([{ project: 'shop', kinds: ['tcp-service'] }]));
-  const { engine, clock, state } = host.agent;
+  const { engine, clock } = host.agent;
   const pausedMs = clock.wallMs();
   engine.pause(host.containers[0]!.id);
   engine.run({ name: 'portolan-doctor-0a1b2c3d', labels: { SERVICE_IGNORE: 'true' } });
   await host.settle();
   const read = async (query = {}) =>
     (await host.client.json<TimelineView>('GET', '/v1/agent/timeline', { query })).events;
-  const checks = () => [...state.checks.values()].map(({ check }) => check);
-  const criticalPeriods = async () =>
-    lanesOf(await read({ checks: true }), checks())[0]!
-      .segments.filter((segment) => segment.state === 'critical' && segment.to > segment.from)
+  const pausedPeriods = async () =>
+    lanesOf(await read({ checks: true }))[0]!
+      .segments.filter((segment) => segment.state === 'paused')
       .map(({ from, to }) => [from, to].map((ms) => Math.min(60, Math.round((ms - pausedMs) / 1000))));
-  expect(await criticalPeriods()).toEqual([[0, 60]]);
+  expect(await pausedPeriods()).toEqual([[0, 60]]);
 
   engine.unpause(host.containers[0]!.id);
   engine.setHealth(host.containers[0]!.id, 'healthy', 'ok');
   await host.settle();
-  expect(await criticalPeriods()).toEqual([[0, 1]]);
+  expect(await pausedPeriods()).toEqual([[0, 1]]);
   expect(JSON.stringify(await read())).not.toMatch(/portolan-doctor|check-set|check-removed/);
   expect(await output(host, 'ps')).not.toContain('portolan-doctor');
 });

@@ -117,6 +117,7 @@ export const reportedCheck = record<ReportedCheck>({
     }),
   ),
   isStarting: optOmitEmpty(bool),
+  expectedCause: optOmitEmpty(text<NonNullable<ReportedCheck['expectedCause']>>()),
   advice: optOmitEmpty(str),
   privateOutput: optOmitEmpty(str),
 });

@@ -3,7 +3,6 @@ import { computed } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
 import {
-  type DetailedCheck,
   type HasSuccessor,
   type HealthCheck,
   lastServiceChanges,
@@ -27,7 +26,6 @@ export interface Host {
   readonly hasSuccessor: HasSuccessor;
   readonly view: HostView;
   readonly items: readonly HostItem[];
-  readonly checks: readonly DetailedCheck[];
   readonly events: readonly TimelineEvent[];
 }
 
@@ -71,7 +69,7 @@ export function useHost(): Live<Host> {
       nodeAddress,
     });
     const items = hostItems(view, flappingServices(events, nowMs));
-    return { registrator: registrator.data, hasSuccessor, view, items, checks: detailed, events };
+    return { registrator: registrator.data, hasSuccessor, view, items, events };
   }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs, hasSuccessor]);
   const all = [registrator, timeline, checks, services];
   const error = all.find((each) => each.error !== undefined)?.error;

@@ -1,7 +1,7 @@
 /** Lists the events of the timeline, newest first. */
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../../base/model/index.ts';
-import { count, describeEvent, type State, stateOfEvent, type StopPeriods } from '../../../views/index.ts';
+import { count, describeEvent, stateOfEvent } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';
 import { Row, SplitTable } from '../../components/split-table.tsx';
@@ -12,12 +12,8 @@ import { WideRow } from '../catalog/shared-row-components.tsx';
 /** The maximum number of events listed. The agent stores more. */
 const shownMax = 300;
 
-export function EventTable(props: {
-  readonly node: string;
-  readonly events: readonly TimelineEvent[];
-  readonly stops: StopPeriods;
-}): JSX.Element {
-  const { node, events, stops } = props;
+export function EventTable(props: { readonly node: string; readonly events: readonly TimelineEvent[] }): JSX.Element {
+  const { node, events } = props;
   const shown = events.slice(-shownMax).reverse();
   return (
     <SplitTable
@@ -30,7 +26,7 @@ export function EventTable(props: {
       ]}
     >
       {shown.map((event) => (
-        <EventRow key={event.index} event={event} node={node} state={stateOfEvent(event, stops)} />
+        <EventRow key={event.index} event={event} node={node} />
       ))}
       {events.length > shownMax && (
         <WideRow>
@@ -46,8 +42,8 @@ export function EventTable(props: {
   );
 }
 
-function EventRow(props: { readonly event: TimelineEvent; readonly node: string; readonly state: State }): JSX.Element {
-  const { event, node, state } = props;
+function EventRow({ event, node }: { readonly event: TimelineEvent; readonly node: string }): JSX.Element {
+  const state = stateOfEvent(event);
   const isFailure = state === 'critical' || state === 'warning';
   return (
     <Row

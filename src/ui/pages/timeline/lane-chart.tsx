@@ -17,7 +17,7 @@ const legend = {
   passing: 'passing',
   warning: 'warning',
   critical: 'critical',
-  stopping: 'maintenance',
+  maintenance: 'maintenance',
   stopped: 'stopped',
   paused: 'paused',
   unused: 'unused port',

@@ -1,46 +1,20 @@
-/** Reconstructs the health and the crashes of a host's instances over time, from the events and the current checks. */
+/** Arranges the health and the crashes that the agent has recorded in one lane for each of a host's instances. */
 import {
-  type CheckDetails,
   type ContainerExit,
-  type DetailedCheck,
-  type HealthCheck,
-  maintenanceOf,
-  portWaitNamed,
+  marksFailure,
+  type RecordedHealth,
   type TimelineEvent,
 } from '../../../base/model/index.ts';
-import {
-  aliasedPortWaitOf,
-  bySeverity,
-  checksByService,
-  type State,
-  stateOf,
-  worstOf,
-  isStopNote,
-  marksFailure,
-  stopPeriodsOf,
-  groupBy,
-} from '../../../views/index.ts';
+import { bySeverity, groupBy, type State, worstOf } from '../../../views/index.ts';
 import type { TimeRange } from './time-range.ts';
 
-/**
- * `unchecked` means that the service has no check, and `pending` that no result is known for this time. `stopping` means
- * maintenance mode, and `stopped` that the instance is out of service because of an orderly stop of its container.
- * `unused` means that it is out of DNS because its port is unused, and `paused` that its container is paused.
- */
-type LaneState = State | 'pending' | 'stopped' | 'paused' | 'unused';
-
-/** The states of single checks. Those that are no {@link LaneState} depend on each other. */
-type CheckState = LaneState | 'healthcheck-starting' | 'port-starting' | 'port-failing';
-
 interface Segment extends TimeRange {
-  readonly state: LaneState;
+  readonly state: RecordedHealth;
 }
 
 const openEnd = Number.MAX_SAFE_INTEGER;
-const isFailing = (state: LaneState): state is 'critical' | 'warning' => state === 'critical' || state === 'warning';
-const checkKinds: ReadonlySet<TimelineEvent['kind']> = new Set(['turned', 'check-set', 'check-removed']);
-/** Two checks can have the same name, and the wait for a port keeps its ID when its name changes. */
-const checkKey = (id: string | undefined, name: string): string => JSON.stringify([id ?? name, name]);
+const isFailing = (state: RecordedHealth): state is 'critical' | 'warning' =>
+  state === 'critical' || state === 'warning';
 
 export interface Lane {
   /** The service ID. The lane of a container without a service has the container's name with a prefix. */
@@ -61,16 +35,12 @@ export interface Lane {
  * @param events They must include those of added and removed checks, and the causes of exits.
  * @param exits They name the services of a container that has crashed before the first event.
  */
-export function lanesOf(
-  events: readonly TimelineEvent[],
-  checks: readonly HealthCheck[],
-  exits: readonly ContainerExit[] = [],
-): readonly Lane[] {
+export function lanesOf(events: readonly TimelineEvent[], exits: readonly ContainerExit[] = []): readonly Lane[] {
   const runs = groupBy(
     events.filter(({ kind }) => kind === 'started' || kind === 'ended'),
     ({ container }) => container,
   );
-  const ofServices = serviceLanes(events, checks).map(({ containers, ...lane }) => ({
+  const ofServices = serviceLanes(events).map(({ containers, ...lane }) => ({
     ...lane,
     ...failuresOf(containers.flatMap((name) => runs.get(name) ?? [])),
   }));
@@ -81,7 +51,7 @@ export function lanesOf(
       id: `container ${name}`,
       service: exits.findLast(({ container }) => container === name)?.services.join(', ') ?? '',
       instance: name,
-      segments: periodsAfter('started', own).map((period): Segment => ({ ...period, state: 'unchecked' })),
+      segments: segmentsAfter(own, ({ kind }) => kind === 'started' && 'unchecked'),
       ...failuresOf(own),
     }));
   return [...ofServices, ...ofContainers];
@@ -98,143 +68,69 @@ function failuresOf(events: readonly TimelineEvent[]): Pick<Lane, 'loops' | 'cra
   return { loops, crashes: events.filter((event) => marksFailure(event) && !isInLoop(event)) };
 }
 
-/** Returns the time from each event of this kind to the next event of any kind. */
-function periodsAfter(wanted: TimelineEvent['kind'], events: readonly TimelineEvent[] = []): readonly TimeRange[] {
-  return events.flatMap(({ kind, at }, index) =>
-    kind === wanted ? { from: at, to: events[index + 1]?.at ?? openEnd } : [],
-  );
+/** Returns a segment from each event that has a state to the next event. */
+function segmentsAfter(
+  events: readonly TimelineEvent[],
+  stateOf: (event: TimelineEvent) => RecordedHealth | false | undefined,
+): readonly Segment[] {
+  return events.flatMap((event, index) => {
+    const state = stateOf(event);
+    return state ? { state, from: event.at, to: events[index + 1]?.at ?? openEnd } : [];
+  });
 }
 
 function serviceLanes(
   events: readonly TimelineEvent[],
-  checks: readonly HealthCheck[],
 ): readonly (Omit<Lane, 'loops' | 'crashes'> & { readonly containers: readonly string[] })[] {
-  // The events of each service are split into registrations, because an ID can be registered several times.
-  const registrations = new Map<string, TimelineEvent[][]>();
-  for (const event of events) {
-    if (event.serviceId === '') continue;
-    const all = registrations.get(event.serviceId) ?? [];
-    registrations.set(event.serviceId, all);
-    // The agent drops the repetitions of a restart loop, which can include a registration or its end.
-    const hasEnded = all.at(-1)?.at(-1)!.kind === 'gone' && event.kind !== 'check-removed';
-    if (all.length === 0 || event.kind === 'registered' || hasEnded) all.push([]);
-    all.at(-1)!.push(event);
-  }
-  const stops = stopPeriodsOf(events);
-  const ofContainers = events.filter(({ kind }) => ['paused', 'resumed', 'started', 'ended'].includes(kind));
-  const byContainer = groupBy(ofContainers, ({ container }) => container);
-  const checksOf = checksByService(checks.filter((check) => maintenanceOf(check) === undefined));
-  const ofNode = events.filter(({ serviceId }) => serviceId === '');
-  const nodeMaintenance = maintenancePeriods(ofNode);
+  const byService = groupBy(
+    events.filter(({ health }) => health !== undefined),
+    ({ serviceId }) => serviceId,
+  );
+  const byContainer = groupBy(events, ({ container }) => container);
   // An exit that the agent has missed can be older than its start.
   const oldestMs = events.find(({ isRecovered }) => !isRecovered)?.at ?? 0;
-  const nodeFailures = segmentsOf(ofNode, checksOf(''), oldestMs, []).filter(({ state }) => isFailing(state));
-  return [...registrations].map(([id, all]) => {
-    const { service, container } = all.at(-1)!.at(-1)!;
-    const segments = all.flatMap((own, index) => {
-      const next = all[index + 1]?.[0];
-      const isCurrent = next === undefined && !own.some(({ kind }) => kind === 'gone');
-      // The first events lack the container's name if the agent has not seen its start.
-      const owner = own.find((event) => event.container !== '')?.container ?? '';
-      const ownPauses = periodsAfter('paused', byContainer.get(owner));
-      const health = segmentsOf(own, isCurrent ? checksOf(id) : [], index === 0 ? oldestMs : own[0]!.at, ownPauses).map(
-        // A registration whose end was dropped is drawn up to its last event.
-        (segment) => (next !== undefined && segment.to === openEnd ? { ...segment, to: own.at(-1)!.at } : segment),
-      );
-      const maintenance = [...nodeMaintenance, ...maintenancePeriods(own)];
-      const periods = [
-        ...ownPauses.map((period): Segment => ({ ...period, state: 'paused' })),
-        ...(stops.get(owner) ?? []).map((period): Segment => ({ ...period, state: 'stopped' })),
-        ...nodeFailures,
-        ...maintenance.map((period): Segment => ({ ...period, state: 'stopping' })),
-      ];
-      return periods.reduce(overlay, health);
+  const ofNode = healthSegments(byService.get('') ?? [], oldestMs).filter(
+    ({ state }) => isFailing(state) || state === 'maintenance',
+  );
+  return [...byService]
+    .filter(([id]) => id !== '')
+    .map(([id, own]) => {
+      const { service, container } = own.at(-1)!;
+      const containers = [...new Set(own.map((event) => event.container))];
+      const ofContainers = containers.flatMap((name) => interruptionsOf(byContainer.get(name)!));
+      const segments = [...ofContainers, ...ofNode].reduce(overlay, healthSegments(own, oldestMs));
+      return { id, service, instance: container || id, segments, containers };
     });
-    const containers = [...new Set(all.flat().map((event) => event.container))];
-    return { id, service, instance: container || id, segments, containers };
-  });
 }
 
 /**
- * Returns the periods of constant health during one registration of a service, or those of the node's checks.
- * @param events The events of that registration, or of the node.
- * @param checks The current checks of the registration, if it still exists.
- * @param oldestMs The time of the oldest stored event. It is used as the start if the `registered` event is no longer
- * stored.
+ * @param events The events of one service ID, which can be registered several times, or those of the node's checks.
+ * @param oldestMs The time of the oldest stored event. It is the start if the `registered` event is no longer stored.
  */
-function segmentsOf(
-  events: readonly TimelineEvent[],
-  checks: readonly DetailedCheck[],
-  oldestMs: number,
-  pauses: readonly TimeRange[],
-): readonly Segment[] {
-  // This finds the initial state of each check. A check without an event has always had its current status. A check
-  // with events started in the `from` state of its first event, and did not exist before an event without one.
-  const states = new Map(
-    checks.map((it) => [checkKey(it.CheckID, it.Name), drawnState(it.Name, it.Status, it.Output, it)]),
-  );
-  // The check of the container's state gets its output after its addition, so that state is taken from what follows it.
-  const stateAfter = new Map<TimelineEvent, CheckState | undefined>();
-  for (const event of events.filter(({ kind }) => checkKinds.has(kind)).reverse()) {
-    const { check = '', from, to = '', output = '', previousOutput = '', isStateCheck } = event;
-    const key = checkKey(event.checkId, check);
-    const before = { hasResult: event.hadResult ?? true, isStarting: event.wasStarting ?? false };
-    stateAfter.set(event, states.get(key));
-    if (event.isInitial && !isStateCheck) states.set(key, drawnState(check, to, output, event));
-    else if (from === undefined || (isStateCheck && from === 'passing')) states.delete(key);
-    else states.set(key, drawnState(check, from, previousOutput, before));
-  }
-  // A check that has never had a result leaves no trace once its service is gone.
-  const mayHaveCheck = events[0]?.hasCheck ?? events.some(({ kind }) => kind === 'gone');
-  const withoutKnownCheck = states.size === 0 && mayHaveCheck ? 'pending' : 'unchecked';
-  const segments: Segment[] = [];
-  let from = events[0]?.kind === 'registered' ? events[0].at : oldestMs;
-  const endSegment = (to: number): void => {
-    segments.push({ state: states.size === 0 ? withoutKnownCheck : combinedState([...states.values()]), from, to });
-    from = to;
-  };
-  for (const event of events) {
-    const { kind, at, check = '', to = '', output = '' } = event;
-    if (kind === 'gone' || checkKinds.has(kind)) endSegment(at);
-    if (kind === 'gone') return segments;
-    if (!checkKinds.has(kind)) continue;
-    const key = checkKey(event.checkId, check);
-    // The check of the container's state says nothing about health while it passes.
-    if (kind === 'check-removed' || (event.isStateCheck && to === 'passing')) states.delete(key);
-    else if (!event.isStateCheck) states.set(key, drawnState(check, to, output, event));
-    else if (pauses.some((pause) => pause.from <= at && at <= pause.to)) states.set(key, 'paused');
-    else states.set(key, stateAfter.get(event) ?? stateOfResult(to, output));
-  }
-  endSegment(openEnd);
-  return segments;
+function healthSegments(events: readonly TimelineEvent[], oldestMs: number): readonly Segment[] {
+  const { kind, at = oldestMs, previousHealth = 'unchecked' } = events[0] ?? {};
+  const earlier = kind === 'registered' ? [] : [{ state: previousHealth, from: oldestMs, to: at }];
+  // The agent drops the repetitions of a restart loop, which can include the end of a registration.
+  const dropped = new Set(events.filter((_, index) => events[index + 1]?.kind === 'registered'));
+  const later = segmentsAfter(events, (event) => event.kind !== 'gone' && !dropped.has(event) && event.health);
+  return [...earlier, ...later].filter(({ from, to }) => from < to);
 }
 
-/** Checks fail as a matter of course while their container is stopping, so that state prevails. */
-function combinedState(states: readonly CheckState[]): LaneState {
-  const firstOf = (...wanted: LaneState[]): LaneState | undefined => wanted.find((state) => states.includes(state));
-  const prevailing = firstOf('stopped', 'paused', 'critical', 'unused');
-  if (prevailing !== undefined) return prevailing;
-  if (states.includes('port-failing')) return states.includes('healthcheck-starting') ? 'pending' : 'critical';
-  return states.includes('port-starting') ? 'pending' : (firstOf('warning', 'pending', 'passing') ?? 'pending');
-}
-
-/** @param events The events of one registration, or of the node. */
-function maintenancePeriods(events: readonly TimelineEvent[]): readonly TimeRange[] {
-  const periods: TimeRange[] = [];
-  for (const { kind, at } of events) {
-    if (kind === 'maintenance-started') periods.push({ from: at, to: openEnd });
-    // If the `maintenance-started` event is no longer stored, the period starts at time 0.
-    if (kind === 'maintenance-ended') periods.push({ from: periods.pop()?.from ?? 0, to: at });
-  }
-  return periods;
+/** Returns the pauses and the orderly stops of a container. A service without a check of its state does not report them. */
+function interruptionsOf(events: readonly TimelineEvent[]): readonly Segment[] {
+  const ofContainer = events.filter(({ kind }) => ['paused', 'resumed', 'started', 'ended'].includes(kind));
+  return [
+    ...segmentsAfter(ofContainer, ({ kind }) => kind === 'paused' && kind),
+    ...segmentsAfter(events, ({ isDuringStop }) => isDuringStop && 'stopped'),
+  ];
 }
 
 /** An orderly stop or a pause explains the failures during it. Any other period applies unless a check was failing at least as severely. */
-function prevails(period: LaneState, state: LaneState): boolean {
+function prevails(period: RecordedHealth, state: RecordedHealth): boolean {
   if (period === 'paused') return true;
   if (period === 'stopped') return isFailing(state);
   if (state === 'warning') return period === 'critical';
-  return state === 'passing' || state === 'unchecked' || state === 'pending';
+  return state === 'passing' || state === 'unchecked' || state === 'pending' || state === 'maintenance';
 }
 
 function overlay(segments: readonly Segment[], period: Segment): readonly Segment[] {
@@ -249,23 +145,6 @@ function overlay(segments: readonly Segment[], period: Segment): readonly Segmen
     ];
     return parts.filter((part) => part.from < part.to);
   });
-}
-
-/**
- * Returns the state to draw for a check. It has the status critical until its first result arrives, and in the start
- * period of a HEALTHCHECK or a port. That is no failure, so it is drawn as `pending`.
- */
-function drawnState(name: string, status: string, output: string, details: Partial<CheckDetails>): CheckState {
-  const wait = portWaitNamed(name);
-  if (wait !== undefined) return wait === 'unused' ? wait : `port-${wait}`;
-  if (status === 'critical' && details.isStarting) return 'healthcheck-starting';
-  return status === 'critical' && details.hasResult === false ? 'pending' : stateOfResult(status, output);
-}
-
-function stateOfResult(status: string, output: string): LaneState {
-  // An alias has the check of the wait too, and only that check has events for the changes of its state.
-  if (aliasedPortWaitOf(output) !== undefined) return 'pending';
-  return isStopNote(status, output) ? 'stopped' : stateOf(status);
 }
 
 /**
@@ -284,7 +163,7 @@ export function lanesInRange(lanes: readonly Lane[], range: TimeRange): readonly
       const crashes = lane.crashes.filter(({ at }) => at >= range.from && at <= range.to);
       const worst = worstOf(
         segments.map(({ state }) =>
-          state === 'pending' || state === 'stopped' || state === 'paused' || state === 'unused' ? 'unchecked' : state,
+          isFailing(state) || state === 'passing' ? state : state === 'maintenance' ? 'stopping' : 'unchecked',
         ),
       );
       return { ...lane, segments, loops: clip(lane.loops), crashes, worst };

@@ -2,16 +2,8 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../../http/index.ts';
-import type { TimelineEvent } from '../../../base/model/index.ts';
-import {
-  formatDuration,
-  inOrderOfTime,
-  isListedEvent,
-  marksFailure,
-  type State,
-  stopPeriodsOf,
-  withoutRepetitions,
-} from '../../../views/index.ts';
+import { marksFailure, type TimelineEvent } from '../../../base/model/index.ts';
+import { formatDuration, inOrderOfTime, isListedEvent, type State, withoutRepetitions } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock, now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
@@ -87,11 +79,10 @@ function Timeline(props: {
   const { title, node } = props;
   const host = useHost().data;
   const events = useMemo(() => inOrderOfTime(props.events), [props.events]);
-  const stops = useMemo(() => stopPeriodsOf(events), [events]);
   // The newest event's time is used if it is later than the browser's time, because the agent's clock may be ahead.
   const nowMs = Math.max(now.value, events.at(-1)!.at);
   const { range, preset } = selectedRange(events, nowMs);
-  const allLanes = useMemo(() => lanesOf(events, host?.checks ?? [], host?.registrator.exits), [events, host]);
+  const allLanes = useMemo(() => lanesOf(events, host?.registrator.exits), [events, host]);
   const lanes = lanesInRange(allLanes, range);
   const failing = host?.view.failing ?? [];
   const shown = events.filter((event) => event.at >= range.from && event.at <= range.to && isListedEvent(event));
@@ -167,7 +158,7 @@ function Timeline(props: {
         </span>
       </div>
       <LaneChart lanes={lanes} range={range} onZoom={show} />
-      <EventTable node={node} events={withoutRepetitions(shown)} stops={stops} />
+      <EventTable node={node} events={withoutRepetitions(shown)} />
     </>
   );
 }

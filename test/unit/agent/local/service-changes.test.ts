@@ -1,54 +1,10 @@
 // Changes the checks of a service in the local state, and tests its events in the timeline and the time of its status.
 import { expect, test } from 'vitest';
-import { LocalState } from '../../../../src/agent/local/local-state.ts';
-import { Timeline } from '../../../../src/agent/local/timeline.ts';
-import { emptyService, type HealthCheck, lastServiceChanges } from '../../../../src/base/model/index.ts';
-import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+import { lastServiceChanges } from '../../../../src/base/model/index.ts';
+import { playTimeline } from '../../../helpers/components/played-timeline.ts';
 
-const ids: Readonly<Record<string, string>> = {
-  state: 'service:web:container',
-  health: 'service:web:health',
-  maintenance: '_service_maintenance:web',
-};
-
-/**
- * Registers the service with the check `http`, and plays one step each second.
- * @param steps `set CHECK STATUS`, `result CHECK STATUS`, `remove CHECK`, `gone` or `register`.
- */
-async function play(steps: string, { initial = 'passing', discardCheckOutput = false } = {}) {
-  const clock = new VirtualClock();
-  const startMs = clock.wallMs();
-  const timeline = new Timeline(clock);
-  const state: LocalState = new LocalState({
-    clock,
-    random: new SeededRandom(1),
-    options: { checkUpdateIntervalMs: 0, discardCheckOutput },
-    onDirty: () => undefined,
-    onEvent: (event) => timeline.recordLocalEvent(event, state),
-  });
-  const owner = { token: '', origin: 'api' } as const;
-  const run = (action: string, name = '', Status = ''): void => {
-    const CheckID = ids[name] ?? name;
-    const Type = name === 'maintenance' ? name : 'ttl';
-    const check = { CheckID, Name: name, Type, Status, Output: '', Notes: '', ServiceID: name === 'node' ? '' : 'web' };
-    if (action === 'set') state.setCheck({ ...owner, check: check as HealthCheck, definition: { id: CheckID } });
-    else if (action === 'result' && Status === 'starting')
-      state.updateCheck(CheckID, 'critical', 'output', false, { isStarting: true });
-    else if (action === 'result') state.updateCheck(CheckID, Status, 'output');
-    else if (action === 'remove') state.removeCheck(CheckID);
-    else if (action === 'gone') state.removeService('web');
-    else {
-      const service = { ...emptyService, ID: 'web', Service: 'web', CreateIndex: 0, ModifyIndex: 0 };
-      state.setService({ ...owner, service });
-      run('set', 'http', initial);
-    }
-  };
-  for (const step of ['register', ...steps.split(', ')]) {
-    run(...(step.split(' ') as [string]));
-    await clock.advance(1_000);
-  }
-  const events = timeline.read({ since: 0, container: '', withChecks: true });
+async function play(...args: Parameters<typeof playTimeline>) {
+  const { events, startMs } = await playTimeline(...args);
   const changes = lastServiceChanges(events).map(({ at, ...change }) => ({
     ...change,
     second: (at - startMs) / 1_000,

@@ -20,9 +20,8 @@ async function opensAfter(seconds: number, spec: Partial<FakeContainerSpec>) {
   host.listeners.set(id, ['0.0.0.0:80']);
   await host.clock.advance(120_000);
   const events = timeline.read({ since: 0, container: '', withChecks: true });
-  const checks = [...host.state.checks.values()].map(({ check }) => check);
-  const lanes = lanesOf(events, checks).map(({ segments }) => [...new Set(segments.map(({ state }) => state))].join());
-  const hasFailure = events.some((event) => stateOfEvent(event, new Map()) === 'critical');
+  const lanes = lanesOf(events).map(({ segments }) => [...new Set(segments.map(({ state }) => state))].join());
+  const hasFailure = events.some((event) => stateOfEvent(event) === 'critical');
   return { lanes, hasFailure, openedMs, changes: lastServiceChanges(events) };
 }
 

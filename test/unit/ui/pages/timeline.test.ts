@@ -1,15 +1,19 @@
 // Tests the timeline's lanes (one row of health states per service instance), its time axis, and the detection of
 // flapping.
 import { expect, test } from 'vitest';
-import type { HealthCheck, TimelineEvent } from '../../../../src/base/model/index.ts';
+import type { TimelineEvent } from '../../../../src/base/model/index.ts';
 import { flapChangesMin, flappingServices, flapWindowMs } from '../../../../src/ui/pages/host/host-items.ts';
 import { lanesInRange, lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
 import { clampRange, fitRange, hourMs, ticksOf, zoomRange } from '../../../../src/ui/pages/timeline/time-range.ts';
-import { stateOfEvent, stopPeriodsOf, withoutRepetitions } from '../../../../src/views/index.ts';
+import { stateOfEvent, withoutRepetitions } from '../../../../src/views/index.ts';
+import { playTimeline } from '../../../helpers/components/played-timeline.ts';
 
 function event(at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent {
   return { index: at, at, kind, container: 'shop-1', service: 'shop', serviceId: 'id', ...more };
 }
+
+const ofContainer = (at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent =>
+  event(at, kind, { service: '', serviceId: '', ...more });
 
 const checkChangeEvent = (
   at: number,
@@ -20,128 +24,129 @@ const checkChangeEvent = (
 ): TimelineEvent =>
   event(at, 'turned', { check, from, to, previousOutput, ...(previousOutput === '' && { hadResult: false }) });
 
-const check = (Name: string, Status: string, CheckID = Name): HealthCheck =>
-  ({ CheckID, Name, Status, ServiceID: 'id', Output: 'output', Notes: '' }) as HealthCheck;
-
-const statesOf = (events: readonly TimelineEvent[], checks: readonly HealthCheck[]): string[] =>
-  lanesOf(events, checks)[0]!.segments.map(({ from, state }) => `${from} ${state}`);
+/** Returns the states of the first lane, each with the second at which it begins. */
+function statesOf(events: readonly TimelineEvent[], startMs: number): string {
+  const { segments } = lanesOf(events)[0]!;
+  const changes = segments.filter((it, at) => it.state !== segments[at - 1]?.state || it.from > segments[at - 1]!.to);
+  return changes.map(({ from, state }) => `${(from - startMs) / 1_000} ${state}`).join(', ');
+}
 
 test('each lane is labelled with its service and its container or service ID', () => {
-  const events = [event(1, 'registered'), event(2, 'registered', { container: '', serviceId: 'other' })];
-  expect(lanesOf(events, []).map(({ service, instance }) => `${service} ${instance}`)).toEqual([
+  const health = 'passing';
+  const events = [
+    event(1, 'registered', { health }),
+    event(2, 'registered', { container: '', serviceId: 'other', health }),
+  ];
+  expect(lanesOf(events).map(({ service, instance }) => `${service} ${instance}`)).toEqual([
     'shop shop-1',
     'shop other',
   ]);
 });
 
-test('a lane shows the worst status among the checks of its instance', () => {
-  const events = [
-    event(1, 'registered'),
-    checkChangeEvent(2, 'a', 'passing', 'critical'),
-    checkChangeEvent(3, 'b', 'warning', 'passing'),
-    checkChangeEvent(4, 'a', 'critical', 'passing'),
-  ];
-  const checks = [check('a', 'passing'), check('b', 'passing')];
-  expect(statesOf(events, checks)).toEqual(['1 warning', '2 critical', '3 critical', '4 passing']);
+test.each([
+  [
+    'the worst status among its checks',
+    'warning',
+    'set a critical, result a critical, result http passing, result a passing',
+    '0 warning, 1 pending, 2 critical, 4 passing',
+  ],
+  ['a check without a result as no failure', 'critical', 'result http passing', '0 pending, 1 passing'],
+  [
+    'maintenance mode unless a check is failing',
+    'passing',
+    'set maintenance critical, result http critical, result http passing, remove maintenance',
+    '0 passing, 1 maintenance, 2 critical, 3 maintenance, 4 passing',
+  ],
+  [
+    "its node's maintenance mode",
+    'passing',
+    'set node-maintenance critical, remove node-maintenance',
+    '0 passing, 1 maintenance, 2 passing',
+  ],
+  [
+    'each registration with its own health',
+    'critical',
+    'result http critical, gone, register',
+    '0 pending, 1 critical, 3 pending',
+  ],
+  [
+    'a check only from its addition to its removal',
+    'passing',
+    'set state critical, remove state',
+    '0 passing, 1 critical, 2 passing',
+  ],
+  [
+    'a first result that is critical after the service is gone',
+    'critical',
+    'result http critical, set state passing, gone',
+    '0 pending, 1 critical',
+  ],
+  ['no failure of a check that has never had a result', 'critical', 'set state passing, gone', '0 pending'],
+  ['a service without a check as such', '', 'set state passing, gone', '0 unchecked'],
+  [
+    'the start period of a HEALTHCHECK as no failure',
+    '',
+    'set health critical, result health starting, result health critical',
+    '0 unchecked, 1 pending, 3 critical',
+  ],
+  [
+    'a pause as no failure, also while the check of the state outlasts it',
+    'passing',
+    'paused, set state critical, result state paused, resumed, remove state',
+    '0 passing, 1 paused, 5 passing',
+  ],
+  [
+    'a failing check of its node',
+    'passing',
+    'set node passing, result node critical, result node passing',
+    '0 passing, 2 critical, 3 passing',
+  ],
+  [
+    'a failure before an orderly stop, and one of the next run',
+    'passing',
+    'result http critical, stopping, ended stopped, started',
+    '0 passing, 1 critical, 2 stopped, 4 critical',
+  ],
+  [
+    'a task that ECS is stopping as no failure',
+    'passing',
+    'set state critical, result state stopping',
+    '0 passing, 1 stopped',
+  ],
+  [
+    'a container that was killed while it was stopping',
+    'passing',
+    'set state critical, result state stopping, result state critical',
+    '0 passing, 1 critical',
+  ],
+  [
+    'a failure after a stop signal that was ignored',
+    'passing',
+    'stopping, result http critical, wait 120',
+    '0 passing, 2 critical',
+  ],
+])('a lane shows %s', async (_, initial, steps, expected) => {
+  for (const discardCheckOutput of [false, true]) {
+    const { events, startMs } = await playTimeline(steps, { initial, discardCheckOutput });
+    expect(statesOf(events, startMs)).toBe(expected);
+  }
 });
 
-test('a check that has no result yet is not drawn as a failure, and neither is active maintenance mode', () => {
-  const events = [event(1, 'registered'), checkChangeEvent(2, 'a', 'critical', 'passing', '')];
-  const checks = [check('a', 'passing'), check('m', 'critical', '_service_maintenance:id')];
-  expect(statesOf(events, checks)).toEqual(['1 pending', '2 passing']);
+test('a lane whose registration is no longer stored begins with the health before its first event', async () => {
+  const { events, startMs } = await playTimeline('result http critical, started, result http passing');
+  expect(statesOf(events.slice(-2), startMs)).toBe('2 critical, 3 passing');
 });
 
-test('a lane shows the maintenance mode of its service and of the node, unless a check is failing', () => {
-  const ofNode = { container: '', service: '', serviceId: '' };
-  const events = [
-    event(1, 'registered'),
-    event(2, 'maintenance-started'),
-    checkChangeEvent(3, 'a', 'passing', 'critical'),
-    checkChangeEvent(4, 'a', 'critical', 'passing'),
-    event(5, 'maintenance-ended'),
-    event(6, 'maintenance-started', ofNode),
-  ];
-  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe(
-    '1 passing, 2 stopping, 3 critical, 4 stopping, 5 passing, 6 stopping',
-  );
-  expect(statesOf(events.slice(3, 5), [check('a', 'passing')])).toEqual(['4 critical', '4 stopping', '5 passing']);
+test('a lane ends with the current health if only an older event of its service is still stored', async () => {
+  const { events, startMs } = await playTimeline(`result http critical${', resumed'.repeat(2_000)}`);
+  expect(statesOf(events, startMs)).toBe('0 critical');
 });
 
-test('the current check status applies only to the latest registration of a service, not to earlier ones', () => {
-  const events = [event(1, 'registered'), event(2, 'gone'), event(5, 'registered')];
-  expect(statesOf(events, [check('a', 'critical')])).toEqual(['1 pending', '5 critical']);
-});
-
-test('a check counts only from its addition to its removal', () => {
-  const added = event(5, 'check-set', { check: 'state', to: 'critical', output: 'stopping' });
-  const removed = event(8, 'check-removed', { check: 'state', from: 'critical', previousOutput: 'stopping' });
-  const registered = event(1, 'registered');
-  const own = check('a', 'passing');
-  expect(statesOf([registered, added], [own, check('state', 'critical')])).toEqual(['1 passing', '5 critical']);
-  expect(statesOf([registered, added, removed], [own])).toEqual(['1 passing', '5 critical', '8 passing']);
-  const relaxed = checkChangeEvent(6, 'state', 'critical', 'passing');
-  expect(statesOf([registered, added, relaxed, event(7, 'gone')], [])).toEqual([
-    '1 pending',
-    '5 critical',
-    '6 passing',
-  ]);
-});
-
-test('a check that is added without a result and then fails is drawn as a failure', () => {
-  const events = [event(1, 'registered'), event(5, 'check-set', { check: 'b', to: 'critical', output: '' })];
-  expect(statesOf(events, [check('b', 'critical')])).toEqual(['1 unchecked', '5 critical']);
-});
-
-test('a first result that is critical stays a failure after the service is gone', () => {
-  const stateCheck = { check: 'state', isStateCheck: true, to: 'passing', output: '' } as const;
-  const events = [
-    event(1, 'registered', { hasCheck: true }),
-    event(2, 'turned', { check: 'a', from: 'critical', to: 'critical', hadResult: false }),
-    event(3, 'check-set', stateCheck),
-    event(4, 'gone'),
-  ];
-  expect(statesOf(events, [])).toEqual(['1 pending', '2 critical', '3 critical']);
-  expect(statesOf(events.toSpliced(1, 1), [])).toEqual(['1 pending', '3 pending']);
-});
-
-test('two checks with the same name do not hide each other', () => {
-  const result = (at: number, checkId: string, to: string): TimelineEvent =>
-    event(at, 'turned', { check: 'same', checkId, from: 'critical', to, hadResult: false });
-  const events = [event(1, 'registered'), result(2, 'a', 'critical'), result(3, 'b', 'passing'), event(4, 'gone')];
-  expect(statesOf(events, [])).toEqual(['1 pending', '2 critical', '3 critical']);
-});
-
-test('a pause is no failure, also while the check of the state outlasts it', () => {
-  const stateCheck = { check: 'state', isStateCheck: true } as const;
-  const events = [
-    event(1, 'registered'),
-    event(2, 'paused', { service: '', serviceId: '' }),
-    event(3, 'check-set', { ...stateCheck, to: 'critical' }),
-    event(4, 'resumed', { service: '', serviceId: '' }),
-    event(5, 'check-removed', { ...stateCheck, from: 'critical' }),
-  ];
-  expect(statesOf(events, [check('a', 'passing')]).join(', ')).toBe(
-    '1 passing, 2 paused, 3 paused, 4 paused, 5 passing',
-  );
-});
-
-test('a lane is critical while a check of its node is', () => {
-  const ofNode = (at: number, from: string, to: string): TimelineEvent => ({
-    ...checkChangeEvent(at, 'disk', from, to),
-    serviceId: '',
-  });
-  const events = [event(1, 'registered'), ofNode(3, 'passing', 'critical'), ofNode(4, 'critical', 'passing')];
-  expect(statesOf(events, [check('a', 'passing')])).toEqual(['1 passing', '3 critical', '4 passing']);
-});
-
-test('the worst state of a lane is computed only from the selected time range', () => {
-  const events = [
-    event(1, 'registered'),
-    checkChangeEvent(10, 'a', 'passing', 'critical'),
-    checkChangeEvent(20, 'a', 'critical', 'passing'),
-  ];
-  const worst = (from: number, to: number) => lanesInRange(lanesOf(events, []), { from, to }).map((lane) => lane.worst);
-  expect([worst(-5, 0), worst(2, 9), worst(12, 15), worst(20, 30)]).toEqual([
+test('the worst state of a lane is computed only from the selected time range', async () => {
+  const { events, startMs } = await playTimeline('wait 8, result http critical, wait 8, result http passing');
+  const worst = (from: number, to: number) =>
+    lanesInRange(lanesOf(events), { from: startMs + from * 1_000, to: startMs + to * 1_000 }).map((lane) => lane.worst);
+  expect([worst(-5, -1), worst(2, 9), worst(12, 15), worst(20, 30)]).toEqual([
     [],
     ['passing'],
     ['critical'],
@@ -149,50 +154,18 @@ test('the worst state of a lane is computed only from the selected time range', 
   ]);
 });
 
-test('a service without a check is not drawn as one without a result', () => {
-  expect(statesOf([event(1, 'registered', { hasCheck: false }), event(2, 'gone')], [])).toEqual(['1 unchecked']);
-  expect(statesOf([event(1, 'registered', { hasCheck: true }), event(2, 'gone')], [])).toEqual(['1 pending']);
-});
-
-const ofContainer = (at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent =>
-  event(at, kind, { service: '', serviceId: '', ...more });
-
-test.each<[string, readonly TimelineEvent[], Partial<TimelineEvent>, isFailure: boolean]>([
-  ['a stop', [ofContainer(10_000, 'stopping')], { cause: 'stopped', exitCode: 137 }, false],
-  ['the end of a job', [], { cause: 'finished', exitCode: 0 }, false],
-  ['a crash', [], { cause: 'crashed', exitCode: 1 }, true],
-  ['a crash after a reload', [ofContainer(10_000, 'stopping', { isReload: true })], { cause: 'crashed' }, true],
-])('a check that fails at %s is drawn accordingly', (_, signals, exit, isFailure) => {
-  const events = [
-    event(1, 'registered'),
-    ...signals,
-    checkChangeEvent(11_000, 'a', 'passing', 'critical'),
-    ofContainer(12_000, 'ended', exit),
-    event(13_000, 'gone'),
-  ];
-  const [lane] = lanesInRange(lanesOf(events, []), { from: 0, to: 20_000 });
+test.each([
+  ['a stop', 'stopping, wait 60, result http critical, wait 10, ended stopped', false],
+  ['the end of a job', 'result http critical, ended finished', false],
+  ['a forced removal', 'stopping, result http critical, ended killed, corrected stopped', false],
+  ['a kill', 'stopping, result http critical, ended killed', true],
+  ['a crash', 'result http critical, ended crashed', true],
+  ['a crash after a reload', 'reload, result http critical, ended crashed', true],
+])('a check that fails at %s is drawn accordingly', async (_, steps, isFailure) => {
+  const { events, startMs } = await playTimeline(`${steps}, gone`);
+  const [lane] = lanesInRange(lanesOf(events), { from: startMs, to: startMs + hourMs });
   expect([lane!.worst === 'critical', lane!.crashes.length === 1]).toEqual([isFailure, isFailure]);
-  const stops = stopPeriodsOf(events);
-  expect(events.filter((each) => stateOfEvent(each, stops) === 'critical')).toHaveLength(isFailure ? 2 : 0);
-});
-
-test('an orderly stop hides no failure before it, and none of the next run', () => {
-  const events = [
-    event(1, 'registered'),
-    checkChangeEvent(2, 'a', 'passing', 'critical'),
-    ofContainer(3, 'stopping'),
-    ofContainer(4, 'ended', { cause: 'stopped' }),
-    event(5, 'gone'),
-    event(6, 'registered'),
-  ];
-  expect(statesOf(events, [check('a', 'critical')])).toEqual(['1 passing', '2 critical', '3 stopped', '6 critical']);
-});
-
-test('a task that ECS is stopping is not drawn as a failure', () => {
-  const output = 'the container is stopping (ECS is stopping its task)';
-  const events = [event(1, 'registered'), event(2, 'check-set', { check: 'state', to: 'critical', output })];
-  const checks = [check('a', 'passing'), { ...check('state', 'critical'), Output: output }];
-  expect(statesOf(events, checks)).toEqual(['1 passing', '2 stopped']);
+  expect(events.filter((each) => stateOfEvent(each) === 'critical')).toHaveLength(isFailure ? 2 : 0);
 });
 
 test('a container without a service has a lane only if it has failed, and a restart loop is one period', () => {
@@ -205,12 +178,10 @@ test('a container without a service has a lane only if it has failed, and a rest
     ofContainer(2, 'ended', { container: 'job', cause: 'finished' }),
   ];
   const events = [...job, ...crash(10, 1), ...crash(20, 2), ...crash(30, 3), ...crash(900, 50)];
-  expect(lanesOf(events, [])).toMatchObject([
+  expect(lanesOf(events)).toMatchObject([
     { instance: 'shop-1', loops: [{ from: 10, to: 900 }], crashes: [{ at: 900 }] },
   ]);
-  expect(lanesInRange(lanesOf(events, []), { from: 400, to: 500 })).toMatchObject([
-    { loops: [{ from: 400, to: 500 }] },
-  ]);
+  expect(lanesInRange(lanesOf(events), { from: 400, to: 500 })).toMatchObject([{ loops: [{ from: 400, to: 500 }] }]);
   expect(withoutRepetitions(events).map(({ at }) => at)).toEqual([1, 2, 9, 10, 900]);
 });
 
