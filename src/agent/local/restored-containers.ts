@@ -30,7 +30,6 @@ import {
 import {
   hasReusableHostPort,
   managedCheckId,
-  ownershipOf,
   type Registrator,
   type RegistratorDeps,
 } from '../../host/registrator/index.ts';
@@ -144,8 +143,8 @@ export class RestoredContainers implements SyncObserver {
       for (const id of serviceIds) if (!withdrawn.has(id)) state.removeCheck(restoredCheckPrefix + id);
     });
     const translated = new Set(host.snapshot.ports.map(({ clusterPort }) => clusterPort));
-    for (const [id, { service, origin }] of state.services) {
-      const engine = origin === 'registrator' ? ownershipOf({ meta: service.Meta ?? {} })?.engine : undefined;
+    for (const [id, { service }] of state.services) {
+      const engine = withdrawn.engineOf(id);
       if (engine === undefined || registrations.isScanned) continue;
       // The services of a standalone registrator are not compared by this agent.
       const isOwn = Object.hasOwn(this.#runs, engine);

@@ -104,11 +104,17 @@ export class ContainerServices {
 
   /** Releases the container's service ID claims and other state when its record is dropped. */
   release(record: ContainerRecord): void {
-    for (const id of record.claims) {
-      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
-    }
+    this.#releaseClaims(record, () => false);
     this.#writer.pruneCheckUpdates(record.id, []);
     this.#defaultIds.update(record.id, []);
+  }
+
+  #releaseClaims(record: ContainerRecord, isKept: (id: string) => boolean): void {
+    for (const id of record.claims) {
+      if (isKept(id)) continue;
+      record.claims.delete(id);
+      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
+    }
   }
 
   /**
@@ -193,11 +199,7 @@ export class ContainerServices {
       if (!(await this.#writer.deregister(id, record.id))) continue;
       this.#deps.logger.info('deregistered', { service: id, container: record.name });
     }
-    for (const id of record.claims) {
-      if (wanted.has(id) || awaited.has(id)) continue;
-      record.claims.delete(id);
-      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
-    }
+    this.#releaseClaims(record, (id) => wanted.has(id) || awaited.has(id));
     this.#writer.pruneCheckUpdates(record.id, mapping.services);
     const notes = new ContainerNotes();
     notes.addAll(found);

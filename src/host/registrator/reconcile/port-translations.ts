@@ -42,9 +42,8 @@ export class PortTranslations {
     const isRunningHere = inspect !== undefined && isRunning(inspect) && engine.remoteAddress === undefined;
     if (!isRunningHere) this.unlist(id);
     const hasTakenPort = await this.#deps.clusterPorts.setPublished(id, isRunningHere ? hostPortsOf(inspect) : []);
-    if (!isRunningHere) this.#onTakenPort.delete(record);
+    if (!isRunningHere || !this.#deps.table().hasClusterPorts) this.#onTakenPort.delete(record);
     else if (hasTakenPort) this.#onTakenPort.add(record);
-    if (this.#onTakenPort.has(record) && !this.#deps.table().hasClusterPorts) this.#onTakenPort.delete(record);
   }
 
   /**
@@ -67,10 +66,10 @@ export class PortTranslations {
       return [];
     });
     const assigned = await this.#deps.clusterPorts.assign(record.id, requests);
-    for (const { key, registeredPort } of requests) {
+    for (const { key } of requests) {
       const grant = assigned.get(key)!;
       grants.set(key, grant);
-      if (!('port' in grant) || grant.movedFrom === undefined || grant.movedFrom !== registeredPort) continue;
+      if (!('port' in grant) || grant.movedFrom === undefined) continue;
       if (isDeepStrictEqual(record.mapped?.grants.get(key), grant)) continue;
       this.#deps.logger.warn('moved a cluster port, because Docker has published a container on it', {
         container: record.name,

@@ -9,50 +9,51 @@
  * because the holder may have been removed or renamed, and is then about to release the ID.
  */
 export class ServiceIdClaims {
-  readonly #holders = new Map<string, { readonly container: string; weak: boolean; isConfirmed: boolean }>();
-  readonly #waiting = new Map<string, Set<string>>();
+  readonly #claims = new Map<string, Claim>();
 
   /** Claims an ID. Returns undefined on success, or the container that holds the claim. */
   take(id: string, container: string, weak = false): string | undefined {
-    const holder = this.#holders.get(id);
-    if (holder !== undefined && holder.container !== container && !(holder.weak && !weak)) {
-      this.#waiting.set(id, (this.#waiting.get(id) ?? new Set()).add(container));
-      return holder.container;
+    const claim = this.#claims.get(id);
+    const waiting = claim?.waiting ?? new Set();
+    if (claim !== undefined && claim.container !== container && !(claim.weak && !weak)) {
+      waiting.add(container);
+      return claim.container;
     }
-    this.#holders.set(id, { container, weak, isConfirmed: holder?.container === container && holder.isConfirmed });
-    this.#stopWaiting(id, container);
+    waiting.delete(container);
+    const isConfirmed = claim?.container === container && claim.isConfirmed;
+    this.#claims.set(id, { container, weak, isConfirmed, waiting });
     return undefined;
   }
 
   holder(id: string): string | undefined {
-    return this.#holders.get(id)?.container;
+    return this.#claims.get(id)?.container;
   }
 
   isConfirmed(id: string): boolean {
-    return this.#holders.get(id)?.isConfirmed === true;
+    return this.#claims.get(id)?.isConfirmed === true;
   }
 
   /** Confirms a claim, or makes it provisional. Returns the waiting containers for which a conflict begins. */
   setConfirmed(id: string, container: string, isConfirmed: boolean): readonly string[] {
-    const holder = this.#holders.get(id);
-    if (holder?.container !== container || holder.isConfirmed === isConfirmed) return [];
-    holder.isConfirmed = isConfirmed;
-    return isConfirmed ? [...(this.#waiting.get(id) ?? [])] : [];
+    const claim = this.#claims.get(id);
+    if (claim?.container !== container || claim.isConfirmed === isConfirmed) return [];
+    claim.isConfirmed = isConfirmed;
+    return isConfirmed ? [...claim.waiting] : [];
   }
 
   /** Releases the claim and returns the containers that are waiting for it. */
   release(id: string, container: string): readonly string[] {
-    this.#stopWaiting(id, container);
-    if (this.#holders.get(id)?.container !== container) return [];
-    this.#holders.delete(id);
-    const waiting = [...(this.#waiting.get(id) ?? [])];
-    this.#waiting.delete(id);
-    return waiting;
+    const claim = this.#claims.get(id);
+    claim?.waiting.delete(container);
+    if (claim?.container !== container) return [];
+    this.#claims.delete(id);
+    return [...claim.waiting];
   }
+}
 
-  #stopWaiting(id: string, container: string): void {
-    const waiting = this.#waiting.get(id);
-    waiting?.delete(container);
-    if (waiting?.size === 0) this.#waiting.delete(id);
-  }
+interface Claim {
+  readonly container: string;
+  readonly weak: boolean;
+  isConfirmed: boolean;
+  readonly waiting: Set<string>;
 }
