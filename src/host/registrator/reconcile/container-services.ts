@@ -74,6 +74,9 @@ export class ContainerServices {
   /** Keeps the services of a container that has ended. Those that have a check become critical. */
   async keep(record: ContainerRecord, note: string): Promise<void> {
     const ids = this.idsOf(record);
+    // An ID that it has only requested must not stay reserved, because the container may never run again.
+    this.#releaseClaims(record, (id) => ids.includes(id));
+    this.#defaultIds.update(record.id, []);
     for (const id of ids) this.claim(record, id, true);
     this.confirmClaims(record);
     for (const id of ids) {
@@ -106,7 +109,6 @@ export class ContainerServices {
   release(record: ContainerRecord): void {
     this.#releaseClaims(record, () => false);
     this.#writer.pruneCheckUpdates(record.id, []);
-    this.#defaultIds.update(record.id, []);
   }
 
   #releaseClaims(record: ContainerRecord, isKept: (id: string) => boolean): void {

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { ownershipOf } from '../../../../../src/host/registrator/index.ts';
 import { ownershipMeta } from '../../../../../src/host/registrator/mapping/ownership-metadata.ts';
 import { recordingLogger, silentLogger } from '../../../../helpers/logger.ts';
+import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
 import { Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
@@ -191,4 +192,132 @@ test("a temporary failure of the family's alias is retried, and is not described
   h.backend.refuse = () => undefined;
   await h.settle(5000);
   expect([...h.backend.services.values()].map(({ name }) => name)).toContain('shop');
+});
+
+test('a container with a qualified ID takes it from another one too', async () => {
+  const h = await host({ isAdditionalEngine: true });
+  const qualified = 'reghost-sim-docker.sock:web:80';
+  h.backend.addForeign(web, 'web');
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, isFromFile: true });
+  h.run('other', { labels: { SERVICE_ID: qualified } });
+  await h.settle();
+  const id = h.run('web');
+  await h.settle();
+  expect(ownershipOf(h.backend.services.get(qualified)!)?.container).toBe(id);
+});
+
+test('an additional engine reports a conflict if the qualified ID is in use too', async () => {
+  const h = await host({ isAdditionalEngine: true });
+  for (const id of [web, 'reghost-sim-docker.sock:web:80']) {
+    h.backend.addForeign(id, 'web');
+    h.backend.services.set(id, { ...h.backend.services.get(id)!, isFromFile: true });
+  }
+  h.run('web');
+  await h.settle();
+  expect(h.registrator.status().problems).toMatchObject([{ text: expect.stringContaining('configuration file') }]);
+});
+
+test('a container keeps its default ID when that of a later one differs only in case', async () => {
+  const h = await host();
+  const holders = h.backend.holders.bind(h.backend);
+  h.backend.holders = async (id, checkIds) => ({
+    ...(await holders(id, checkIds)),
+    caseVariants: [...h.backend.services.values()].filter((each) => each.id !== id),
+  });
+  h.run('web');
+  await h.settle();
+  h.run('Web');
+  await h.settle();
+  expect([h.backend.writes, h.registrator.status().problems]).toMatchObject([
+    [`register ${web}`],
+    [{ container: 'Web', text: expect.stringContaining('differs only in case') }],
+  ]);
+});
+
+test.each(['never', 'on-success'] as const)(
+  'with -deregister=%s, a container that has exited no longer reserves the default ID for which it has waited',
+  async (kind) => {
+    const h = await host({ deregister: { kind } });
+    h.backend.addForeign(web, 'foreign');
+    h.backend.services.set(web, { ...h.backend.services.get(web)!, isFromFile: true });
+    const exited = h.run('web');
+    await h.settle();
+    h.engine.die(exited, 1);
+    await h.settle();
+    h.backend.services.delete(web);
+    h.run('other', { labels: { SERVICE_ID: web } });
+    await h.settle();
+    expect(h.ids).toEqual([web]);
+  },
+);
+
+test.each(['never', 'on-success'] as const)(
+  'with -deregister=%s, a container that has exited without a service passes its SERVICE_ID on',
+  async (kind) => {
+    const h = await host({ deregister: { kind } });
+    h.backend.refuse = ({ name }) => (name === 'denied' ? 'Permission denied' : undefined);
+    const exited = h.run('old', { labels: { SERVICE_ID: 'shop', SERVICE_NAME: 'denied' } });
+    await h.settle();
+    h.run('new', { labels: { SERVICE_ID: 'shop', SERVICE_NAME: 'shop' } });
+    await h.settle();
+    h.engine.die(exited, 1);
+    await h.settle();
+    expect(h.ids).toEqual(['shop']);
+  },
+);
+
+test('a kept service stays if the container that was to replace it has been refused and has exited', async () => {
+  const h = await host({ deregister: { kind: 'keep-critical', keepMs: 30_000 } });
+  h.backend.refuse = ({ name }) => (name === 'denied' ? 'Permission denied' : undefined);
+  for (const name of ['shop', 'denied']) {
+    const id = h.run(name, { labels: { SERVICE_ID: 'shop', SERVICE_NAME: name } });
+    await h.settle();
+    h.engine.die(id, 1);
+    await h.settle();
+  }
+  h.registrator.reconcile();
+  await h.settle();
+  expect(h.backend.services.get('shop')?.name).toBe('shop');
+});
+
+test('a stopping container stays critical if an API client replaces one of its services', async () => {
+  const h = await host();
+  const id = h.run('web', { published: { '80/tcp': [{ HostPort: '8080' }], '81/tcp': [{ HostPort: '8081' }] } });
+  await h.settle();
+  h.engine.kill(id, 15);
+  await h.settle();
+  h.backend.addForeign('reghost:web:81', 'foreign');
+  await h.settle(500);
+  expect(h.check(web, 'container')?.status).toBe('critical');
+});
+
+/** Returns what is logged about a container, apart from its registrations. */
+async function logOf(spec: Partial<FakeContainerSpec>): Promise<string[]> {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  h.run('web', spec);
+  h.boot({}, logger);
+  await h.settle();
+  return lines.filter((line) => line.includes('container=web') && !line.startsWith('INFO registered'));
+}
+
+test('a note that reports no mistake is logged as information, and not as a warning', async () => {
+  expect(await logOf({ env: ['SERVICE_TEAM=shop'] })).toEqual([
+    expect.stringMatching(/^INFO not published as metadata/),
+  ]);
+});
+
+test.each<[string, Partial<FakeContainerSpec>, RegExp]>([
+  [
+    'a container without a usable network is logged as information, and without a port',
+    { published: {}, networkMode: 'none', labels: { SERVICE_NAME: 'shop' } },
+    /^INFO not registered: .* container=web hint=/,
+  ],
+  [
+    'an ignored port is logged only for debugging',
+    { labels: { SERVICE_IGNORE: 'true' } },
+    /^DEBUG not registered: .* container=web port=80\/tcp hint=/,
+  ],
+])('%s', async (_title, spec, pattern) => {
+  expect(await logOf(spec)).toContainEqual(expect.stringMatching(pattern));
 });
