@@ -1,6 +1,8 @@
 // Tests that the registered services become correct again after the backend has refused or lost a request.
 import { expect, test, vi } from 'vitest';
+import { sleep } from '../../../../../src/base/interfaces/index.ts';
 import type { ServiceDefinition } from '../../../../../src/base/model/index.ts';
+import { managedCheckTtlMs } from '../../../../../src/host/registrator/mapping/checks/checks.ts';
 import { recordingLogger } from '../../../../helpers/logger.ts';
 import { Host, host } from './simulated-host.ts';
 
@@ -160,4 +162,70 @@ test.each([1, 2])('a lost response after attempt %i is not reported as a refused
   });
   expect(h.registrator.status().backend.state).toBe('down');
   expect(JSON.stringify(h.registrator.status().problems)).not.toContain('Invalid check');
+});
+
+test('a service whose registration got no response is removed if its container has ended meanwhile', async () => {
+  const h = await host();
+  const register = h.backend.register.bind(h.backend);
+  h.backend.register = async (...args) => {
+    await register(...args);
+    throw new Error('socket hang up');
+  };
+  const id = h.run('web');
+  await h.settle();
+  expect(h.registrator.status().services).toMatchObject([{ id: web }]);
+  h.engine.remove(id);
+  await h.settle(5_000);
+  expect(h.ids).toEqual([]);
+});
+
+test('a mirror does not overwrite the result that Docker has reported while its update was waiting', async () => {
+  const h = await host();
+  const id = h.run('web', { healthcheck });
+  h.engine.setHealth(id, 'healthy');
+  await h.settle();
+  // While the process state is read, Docker reports a new result and then fails.
+  const processStateOf = async (): Promise<'running'> => {
+    h.engine.setHealth(id, 'unhealthy');
+    await sleep(h.clock, 50);
+    h.engine.down();
+    await sleep(h.clock, 50);
+    return 'running';
+  };
+  Object.assign(h.engine, { processStateOf });
+  await h.settle(6_000);
+  expect(h.check(web, 'health')?.status).toBe('critical');
+});
+
+test('while the engine is down, a check that the agent refuses to renew does not let the others expire', async () => {
+  const h = await host(withoutResync);
+  for (const name of ['a', 'b']) h.engine.pause(h.run(name));
+  await h.settle(managedCheckTtlMs / 4);
+  h.engine.down();
+  await h.settle();
+  vi.spyOn(h.backend, 'setCheckStatus').mockRejectedValueOnce(refusal(500, 'No cluster leader'));
+  h.backend.log.length = 0;
+  h.registrator.reconcile();
+  await h.settle();
+  expect(h.backend.writes).toHaveLength(1);
+});
+
+test('while the engine is down, a check is not written before a quarter of its TTL has passed', async () => {
+  const h = await host();
+  h.engine.pause(h.run('web'));
+  await h.settle();
+  h.engine.down();
+  await h.settle();
+  h.backend.log.length = 0;
+  h.registrator.reconcile();
+  await h.settle();
+  expect(h.backend.log).toEqual([]);
+});
+
+test('a refused check replaces the note about an invalid one, because a service cannot have an ID twice', async () => {
+  const h = await host();
+  h.backend.refuse = ({ checks }) => (checks?.some((check) => check.tcp) ? 'Invalid check' : undefined);
+  h.run('web', { labels: { SERVICE_CHECK_TTL: 'soon', SERVICE_CHECK_1_TCP: 'true' } });
+  await h.settle();
+  expect(h.backend.definitions.get(web)!.checks).toMatchObject([{ name: 'Refused checks' }]);
 });

@@ -81,6 +81,19 @@ test.each([
   expect(endDrain).toHaveBeenCalledTimes(count);
 });
 
+test('a drain of an earlier run is also ended for a service that needs no other write', async () => {
+  const h = await host();
+  const id = h.run('web');
+  await h.settle();
+  const endDrain = vi.fn<() => Promise<void>>(async () => {});
+  Object.assign(h.backend, { endDrain });
+  const maintenanceReason = drainReason(Date.parse(h.engine.inspectNow(id).State!.StartedAt!) - 1_000);
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, maintenanceReason });
+  h.registrator.reconcile();
+  await h.settle();
+  expect(endDrain).toHaveBeenCalledOnce();
+});
+
 test("a service is not written over another host's key", async () => {
   const h = await host();
   Object.assign(h.backend, { foreignKey: async () => ({ key: 'services/web/shop', hasSameValue: false }) });
@@ -234,4 +247,61 @@ test('a renamed container that has become unhealthy is never registered as passi
   expect(h.backend.definitions.get('reghost:shop:80')!.checks).toContainEqual(
     expect.objectContaining({ id: 'service:reghost:shop:80:health', status: 'critical' }),
   );
+});
+
+test("a renamed container takes nothing over from an API client's service with its former ID", async () => {
+  const { h, id } = await setUp();
+  h.backend.services.set(web, { ...h.backend.services.get(web)!, meta: {} });
+  h.engine.rename(id, 'shop');
+  await h.settle();
+  expect(h.check('reghost:shop:80', '1')?.status).toBe('warning');
+});
+
+test('after a rename, a service and its alias each take over the maintenance mode of their own former ID', async () => {
+  const h = await host();
+  const id = h.run('web', { labels: { SERVICE_NAME: 'shop', SERVICE_ALIAS: 'www', SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  const register = vi.spyOn(h.backend, 'register');
+  h.engine.rename(id, 'new');
+  await h.settle();
+  expect(register.mock.calls.slice(0, 2).map(([, , others]) => others?.previousId)).toEqual([web, `${web}:www`]);
+});
+
+test('a service that an API client has replaced is no longer reported as that of the container', async () => {
+  const { h, id } = await setUp();
+  h.backend.addForeign(web, 'foreign');
+  h.engine.die(id);
+  await h.settle();
+  expect(h.registrator.status().services).toEqual([]);
+});
+
+test('neither a pause nor a new registration during a stop is logged as a drain', async () => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  const id = h.run('web');
+  h.boot({}, logger);
+  await h.settle();
+  lines.length = 0;
+  h.engine.pause(id);
+  await h.settle();
+  h.engine.unpause(id);
+  await h.settle();
+  h.backend.services.delete(web);
+  h.engine.kill(id, 15);
+  await h.settle();
+  expect(lines).toEqual(Array.from({ length: 3 }, () => expect.stringMatching(/^INFO registered /)));
+});
+
+test('a full reconciliation without a change sends only the list request', async () => {
+  const h = await host({ deregister: { kind: 'never' } });
+  const spec = { labels: { SERVICE_CHECK_TTL: '1h' }, healthcheck: { Test: ['CMD', 'true'] } };
+  h.run('running', spec);
+  const exited = [h.run('checked', spec), h.run('unchecked')];
+  await h.settle();
+  for (const id of exited) h.engine.die(id, 1);
+  await h.settle();
+  h.backend.log.length = 0;
+  h.registrator.reconcile();
+  await h.settle();
+  expect(h.backend.log).toEqual(['list']);
 });

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ClusterPorts } from '../../../../../src/host/cluster-ports/index.ts';
 import type { HostModel } from '../../../../../src/host/host-model/index.ts';
 import { sleep } from '../../../../../src/base/interfaces/index.ts';
+import type { InterfaceAddress } from '../../../../../src/base/model/index.ts';
 import type { Registrator, RegistratorOptions } from '../../../../../src/host/registrator/index.ts';
 import { hostModelOf } from '../../../../helpers/components/host-model.ts';
 import type { FakeContainerSpec } from '../../../../helpers/sim/fake-engine.ts';
@@ -22,6 +23,7 @@ class HostWithTable extends Host {
   /** The services that were registered with a cluster port that the kernel did not translate for them. */
   readonly untranslated: string[] = [];
   readonly log = recordingLogger();
+  interfaces: readonly InterfaceAddress[] = [eth0];
   model!: HostModel;
   registrator!: Registrator;
 
@@ -38,7 +40,7 @@ class HostWithTable extends Host {
 
   async startAgent(options: Partial<RegistratorOptions> = {}, engines: string[] = []): Promise<this> {
     const scannedEngines = [this.engine.endpoint, ...engines];
-    const host = (this.model = hostModelOf({ clock: this.clock, scannedEngines, interfaces: () => [eth0] }));
+    const host = (this.model = hostModelOf({ clock: this.clock, scannedEngines, interfaces: () => this.interfaces }));
     this.table.follow(host);
     const clusterPorts = clusterPortsOf(this.files, {
       registrations: host.registrations,
@@ -255,6 +257,35 @@ describe('registration', () => {
     expect((await host.explain('db')).skipped[0]!.reason).toContain('203.0.113.5 is not one');
   });
 
+  test.each([
+    ['an IPv6', { address: 'fd00::5', family: 6, prefixLength: 64 }],
+    ['a loopback', { address: '127.0.0.1', loopback: true }],
+  ] as const)('%s address of the host gets no cluster port', async (_, other) => {
+    const host = new HostWithTable();
+    host.interfaces = [eth0, { ...eth0, name: 'other', ...other }];
+    await host.startAgent({ ip: other.address });
+    await host.start('db', unpublished);
+    expect(host.ids).toEqual([]);
+    expect((await host.explain('db')).skipped[0]!.reason).toContain(`${other.address} is not one`);
+  });
+
+  test('a service keeps its cluster port if the agent restarts while the interface of its address is down', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    await host.stopAgent();
+    host.interfaces = [];
+    await host.startAgent();
+    expect(host.backend.writes).toEqual(['register reghost:db:5432']);
+  });
+
+  test('a service whose name changes is registered after the kernel has its new cluster port', async () => {
+    const host = await new HostWithTable().startAgent({ nameFrom: ['container'] });
+    await host.start('db', { published: chosenPort, labels: { SERVICE_ID: 'fixed' } });
+    host.engine.rename('db', 'new');
+    await host.settle();
+    expect([host.backend.services.get('fixed')!.name, host.untranslated]).toEqual(['new', []]);
+  });
+
   test('while the table cannot be written, no service gets a cluster port, and a published port is registered without one', async () => {
     const host = await new HostWithTable().startAgent();
     await host.start('old', { ...unpublished, labels: { ...unpublished.labels, SERVICE_NAME: 'old' } });
@@ -297,6 +328,31 @@ describe('registration', () => {
     expect(host.ids).toContain('reghost:web:80');
   });
 
+  test('a container on a former cluster port no longer depends on the table once that has been written', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    host.engine.nextHostPort = host.clusterPortOf('reghost:db:5432');
+    await host.start('web', { published: chosenPort });
+    host.table.isFailing = true;
+    host.engine.pause('web');
+    await host.settle();
+    expect(host.check('reghost:web:80', 'container')?.status).toBe('critical');
+  });
+
+  test('a container on a cluster port is deregistered at its exit although the table cannot be written', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('db', unpublished);
+    await host.start('web', { published: chosenPort });
+    host.engine.nextHostPort = host.clusterPortOf('reghost:db:5432');
+    host.table.isFailing = true;
+    host.engine.silently(() => host.engine.restart('web'));
+    host.registrator.reconcile();
+    await host.settle();
+    host.engine.die('web');
+    await host.settle();
+    expect(host.ids).not.toContain('reghost:web:80');
+  });
+
   test('a full disk delays only the services that need a new cluster port', async () => {
     const host = await new HostWithTable().startAgent();
     const write = host.files.write.bind(host.files);
@@ -327,20 +383,23 @@ describe('the list of container ports', () => {
     expect(host.ports).toMatchObject([{ engine: 'podman' }]);
   });
 
-  test("a service in Swarm's routing mesh has no entry, and is marked until its task ends", async () => {
-    const host = await new HostWithTable().startAgent();
-    const Ports = [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8090, PublishMode: 'ingress' }];
-    host.engine.services = new Map([['shop', { Endpoint: { Ports } }]]);
-    const labels = { 'com.docker.swarm.service.id': 'shop' };
-    await host.start('task', { published: {}, networkMode: 'ingress', labels });
-    await host.start('web', {});
-    const ids = ['reghost:task:80', 'reghost:web:80'];
-    const marked = (): string[] => ids.filter((id) => host.model.registrations.isRoutingMesh(id));
-    expect([marked(), host.listed]).toEqual([['reghost:task:80'], ['reghost:web:80']]);
-    host.engine.remove('task');
-    await host.settle();
-    expect(marked()).toEqual([]);
-  });
+  test.each(['always', 'never'] as const)(
+    "a service in Swarm's routing mesh has no entry, and is marked until its task ends (-deregister=%s)",
+    async (kind) => {
+      const host = await new HostWithTable().startAgent({ deregister: { kind } });
+      const Ports = [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8090, PublishMode: 'ingress' }];
+      host.engine.services = new Map([['shop', { Endpoint: { Ports } }]]);
+      const labels = { 'com.docker.swarm.service.id': 'shop' };
+      await host.start('task', { published: {}, networkMode: 'ingress', labels });
+      await host.start('web', {});
+      const ids = ['reghost:task:80', 'reghost:web:80'];
+      const marked = (): string[] => ids.filter((id) => host.model.registrations.isRoutingMesh(id));
+      expect([marked(), host.listed]).toEqual([['reghost:task:80'], ['reghost:web:80']]);
+      host.engine.remove('task');
+      await host.settle();
+      expect(marked()).toEqual([]);
+    },
+  );
 
   test("a container that wants the ID of an API client's known service never gets an entry", async () => {
     const host = new HostWithTable();
@@ -441,6 +500,17 @@ describe('the list of container ports', () => {
     expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], []]);
   });
 
+  test('an entry does not return if its container exits during the registration', async () => {
+    const host = await new HostWithTable().startAgent({ deregister: { kind: 'on-success' } });
+    host.backend.latency = () => 200;
+    await host.start('db', unpublished);
+    host.engine.latencyMs = 2000;
+    host.engine.die('db', 1);
+    await host.settle(1000);
+    expect([host.ids, host.listed]).toEqual([['reghost:db:5432'], []]);
+    await host.settle(5000);
+  });
+
   test('an entry ends with an exit that no event has reported', async () => {
     const host = await new HostWithTable().startAgent({ deregister: { kind: 'never' } });
     await host.start('db', unpublished);
@@ -486,6 +556,25 @@ describe('the list of container ports', () => {
     expect(host.listed.toSorted()).toEqual(['reghost:db:5432', 'reghost:new:5432']);
     await host.settle(2_000);
     expect(host.listed).toEqual(['reghost:new:5432']);
+  });
+
+  test("an alias loses its entry before the next write if an API client's service has taken its ID", async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('web', { labels: { SERVICE_ALIAS: 'www' } });
+    host.backend.addForeign('reghost:web:80:www', 'foreign');
+    host.backend.latency = () => 200;
+    host.registrator.reconcile();
+    await host.settle(250);
+    expect(host.listed).toEqual(['reghost:web:80']);
+    await host.settle(1000);
+  });
+
+  test("an address from a label has an entry if it belongs to another of the host's interfaces", async () => {
+    const host = new HostWithTable();
+    host.interfaces = [eth0, { ...eth0, name: 'eth1', address: '192.0.2.7' }];
+    await host.startAgent();
+    await host.start('web', { labels: { SERVICE_IP: '192.0.2.7' } });
+    expect(host.ports).toMatchObject([{ publishedOn: '192.0.2.7' }]);
   });
 
   test('it omits addresses from labels that lead elsewhere, and IDs that another service has', async () => {

@@ -1,6 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import type { Metrics } from '../../../../../src/base/interfaces/index.ts';
-import { engineMessages, ConnectionTracker } from '../../../../../src/host/registrator/reconcile/connection-status.ts';
+import {
+  backendMessages,
+  engineMessages,
+  ConnectionTracker,
+} from '../../../../../src/host/registrator/reconcile/connection-status.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics } from '../../../../helpers/components/checks.ts';
 
@@ -42,4 +46,12 @@ test('the status says since when a connection is down and why, and the gauge and
   expect(connection.status).toMatchObject({ state: 'down', sinceMs, lastError: 'permission denied' });
   expect(gauge.mock.calls.map(([, value]) => value)).toEqual([1, 0, 0, 0]);
   expect([changed.mock.calls.length, lines.length]).toEqual([3, 3]);
+});
+
+test('an outage of the backend is logged once, even if its error changes', () => {
+  const { logger, lines } = recordingLogger();
+  const deps = { clock: new VirtualClock(), logger, metrics: recordingMetrics().metrics };
+  const connection = new ConnectionTracker('this agent', backendMessages, deps, () => undefined);
+  for (const message of ['connection refused', 'socket hang up']) connection.down(new Error(message));
+  expect(lines).toMatchObject([{ level: 'warn', message: backendMessages.missing }]);
 });

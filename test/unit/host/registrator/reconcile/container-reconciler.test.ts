@@ -183,3 +183,84 @@ test('a container that was only seen waiting for its restart says why it has no 
     { services: [], skipped: [{ reason: expect.stringContaining('restarting') }] },
   ]);
 });
+
+test('with delayed registration, a container that is unhealthy after an unnoticed restart is deregistered', async () => {
+  const h = await host({ delayUntilHealthy: true });
+  const id = h.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+  h.engine.setHealth(id, 'healthy');
+  await h.settle();
+  h.engine.silently(() => h.engine.restart(id));
+  h.engine.setHealth(id, 'unhealthy');
+  await h.settle();
+  expect(h.ids).toEqual([]);
+});
+
+test.each([
+  [true, 1],
+  [false, 0],
+])('if commands are wrapped (%s), a container with a command and a TTL gets %i execs', async (wrapsCommands, count) => {
+  const h = await host({ wrapsCommands });
+  const hasShell = vi.fn<() => Promise<boolean>>(async () => true);
+  Object.assign(h.engine, { hasShell });
+  h.run('web', { labels: { SERVICE_CHECK_DOCKER: '/probe', SERVICE_CHECK_2_TTL: '1h' } });
+  await h.settle();
+  expect(hasShell).toHaveBeenCalledTimes(count);
+});
+
+/** Starts a container in an awsvpc task, for which the ECS agent reports this address. */
+async function withTask(address: TaskAddress | undefined, labels: Record<string, string> = {}) {
+  const h = new Host();
+  const ecsAgent = {
+    zone: async () => undefined,
+    taskAddress: async () => address,
+    stoppingContainers: async () => new Set<string>(),
+  };
+  const pauseLabels = { 'com.amazonaws.ecs.container-name': '~internal~ecs~pause' };
+  const pause = h.engine.run({ name: 'pause', networkMode: 'none', labels: pauseLabels });
+  h.engine.run({ name: 'web', networkMode: `container:${pause}`, exposed: ['80/tcp'], labels });
+  const registrator = h.boot({}, silentLogger, { ecsAgent });
+  await h.settle();
+  return { h, registrator };
+}
+
+test('a task is not inspected again once its address is known', async () => {
+  const { h } = await withTask({ ipv4: '10.5.0.7' });
+  const inspections = h.engine.requestCount('inspect');
+  await h.settle(6_000);
+  expect(h.engine.requestCount('inspect')).toBe(inspections);
+});
+
+test('a task whose only service has its address from a label needs no address from the ECS agent', async () => {
+  const { h, registrator } = await withTask(undefined, { SERVICE_IP: '10.9.0.5' });
+  await h.settle(1_000);
+  expect([h.ids, registrator.status().problems]).toEqual([['reghost:web:80'], []]);
+});
+
+test('a task without an address is explained by the missing answer of the ECS agent', async () => {
+  const { registrator } = await withTask(undefined);
+  expect((await registrator.explain('web')).containers[0]!.skipped).toMatchObject([
+    { reason: expect.stringContaining('ECS agent') },
+  ]);
+});
+
+test('a stopping container stays out of discovery when the lookup of the other instances fails', async () => {
+  const h = await host();
+  const id = h.run('web');
+  await h.settle();
+  h.engine.kill(id, 15);
+  await h.settle();
+  h.backend.instancesOf = () => Promise.reject(new Error('No cluster leader'));
+  await h.settle(500);
+  expect(h.check('reghost:web:80', 'container')?.status).toBe('critical');
+});
+
+test('blocking queries wake for the removal of a container that has no services', async () => {
+  const h = new Host();
+  const id = h.engine.create({ name: 'web' });
+  const registrator = h.boot();
+  await h.settle();
+  const { index } = registrator;
+  h.engine.remove(id);
+  await h.settle();
+  expect(registrator.index).toBeGreaterThan(index);
+});

@@ -10,6 +10,15 @@ test.each([
   [{ a: undefined }, { b: undefined }, false],
   [{ a: null }, { a: {} }, false],
   [[], {}, false],
+  [{}, undefined, false],
+  [new Map(), {}, false],
+  [{}, new Map(), false],
+  [undefined, new Map(), false],
 ])('the deep equality of %o and %o is %s', (a, b, expected) => {
   expect(runSync(deepEqualSliced(a, b))).toBe(expected);
+});
+
+test('the comparison of a large port range can be interrupted after each port', () => {
+  const ports = () => Object.fromEntries(Array.from({ length: 100 }, (_, port) => [`${port}/tcp`, null]));
+  expect([...deepEqualSliced(ports(), ports())].length).toBeGreaterThanOrEqual(100);
 });

@@ -1,6 +1,6 @@
 // Tests that a service that stays registered after its container has ended does not count as healthy.
 import { expect, test, vi } from 'vitest';
-import { host } from './simulated-host.ts';
+import { type Host, host } from './simulated-host.ts';
 
 const web = 'reghost:web:80';
 const never = { deregister: { kind: 'never' } } as const;
@@ -108,4 +108,78 @@ test('a crash after an earlier stop is not described as a stop', async () => {
     await h.settle();
   }
   expect(h.check(web, 'container')).toMatchObject(exited);
+});
+
+test('the check is removed at the next start although the agent has reported a failure when adding it', async () => {
+  const h = await host(never);
+  const addCheck = h.backend.addCheck.bind(h.backend);
+  h.backend.addCheck = async (...args) => {
+    await addCheck(...args);
+    throw Object.assign(new Error('No leader'), { statusCode: 500 });
+  };
+  // A container with only a mirror has no check whose restart would cause a registration anyway.
+  const mirrored = h.run('mirrored', { healthcheck: { Test: ['CMD', 'true'] } });
+  await h.settle();
+  h.engine.die(mirrored, 3);
+  await h.settle();
+  h.engine.start(mirrored);
+  await h.settle();
+  expect(h.check('reghost:mirrored:80', 'container')).toBeUndefined();
+});
+
+test('a backend without checks keeps the service, and reports no problem', async () => {
+  const { h, id } = await setUp();
+  Object.assign(h.backend, { addCheck: undefined });
+  h.engine.die(id, 3);
+  await h.settle();
+  expect([h.ids, h.registrator.status().problems]).toEqual([[web], []]);
+});
+
+test.each<[string, (backend: Host['backend']) => unknown]>([
+  ['the service', ({ services }) => services.delete(web)],
+  ['its only check', ({ services }) => services.set(web, { ...services.get(web)!, checks: new Map() })],
+])('nothing is written at the exit if an operator has deregistered %s', async (_, deregister) => {
+  const { h, id } = await setUp();
+  deregister(h.backend);
+  h.backend.log.length = 0;
+  h.engine.die(id, 3);
+  await h.settle();
+  expect([h.backend.writes, h.registrator.status().problems]).toEqual([[], []]);
+});
+
+test('a crash after a stop that an operator has cleared is not described as a stop', async () => {
+  const { h, id } = await setUp();
+  h.engine.kill(id, 15);
+  await h.settle();
+  const service = h.backend.services.get(web)!;
+  const checks = new Map([...service.checks].filter(([checkId]) => checkId === `service:${web}`));
+  h.backend.services.set(web, { ...service, checks });
+  await h.settle(300);
+  expect(h.check(web, 'container')).toBeUndefined();
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.check(web, 'container')).toMatchObject(exited);
+});
+
+test('with -deregister=keep-critical, the service of a removed container is deregistered after that time', async () => {
+  const { h, id } = await setUp({ deregister: { kind: 'keep-critical', keepMs: 3_000 } });
+  h.engine.remove(id);
+  await h.settle(2_900);
+  expect(h.ids).toEqual([web]);
+  await h.settle(200);
+  expect(h.ids).toEqual([]);
+});
+
+test('a restart loop is still described as one after a restart of the registrator', async () => {
+  const { h, id } = await setUp({ deregister: { kind: 'on-success' }, flapCount: 3 });
+  for (let round = 0; round < 4; round++) {
+    if (round > 0) h.engine.startAgain(id);
+    await h.settle();
+    h.engine.dieRestarting(id, 3);
+    await h.settle();
+  }
+  await h.registrator.stop('leave-services');
+  h.boot({ deregister: { kind: 'on-success' }, flapCount: 3 });
+  await h.settle(5_000);
+  expect(h.check(web, 'container')?.output).toMatch(/^restart loop/);
 });

@@ -154,3 +154,35 @@ test.each([
   await restore(engine);
   expect([h.ids, registrator.status().problems.length]).toEqual([[service.id], count]);
 });
+
+test('a daemon that is listed twice is recognized when it gets its first container, whose service then settles', async () => {
+  const h = new Host();
+  const first = h.boot();
+  const second = h.boot({ isAdditionalEngine: true }, silentLogger, { earlierRegistrators: [first] });
+  await h.settle();
+  h.run('web');
+  await h.settle();
+  second.reconcile();
+  await h.settle();
+  expect(second.status()).toMatchObject({
+    engineId: 'SIM:ENGINE',
+    services: [{ id: 'reghost:web:80' }],
+    problems: [{ text: expect.stringContaining('is also listed as') }],
+  });
+  h.backend.log.length = 0;
+  for (const each of [first, second]) each.reconcile();
+  await h.settle();
+  expect([enginesOf(h), h.backend.writes]).toEqual([['SIM:ENGINE'], []]);
+});
+
+test('a daemon that turns out to be listed twice owns the services with its plain ID again', async () => {
+  const h = new Host();
+  const second = h.boot({ isAdditionalEngine: true }, silentLogger, { earlierRegistrators: [h.boot()] });
+  await h.settle();
+  h.run('worker', { published: {} });
+  second.reconcile();
+  await h.settle();
+  h.run('web');
+  await h.settle();
+  expect(second.status().services).toMatchObject([{ id: 'reghost:web:80' }]);
+});

@@ -100,3 +100,17 @@ test.each([
     expect(h.ids.includes('old:web:80')).toBe(stays);
   },
 );
+
+test("with -cleanup, the duplicate of an exited container's kept service is removed", async () => {
+  const { h, service } = await withImageName({});
+  const options = { cleanup: true, deregister: { kind: 'never' } } as const;
+  const first = h.boot(options);
+  await h.settle();
+  await first.stop('leave-services');
+  h.engine.die('web', 1);
+  const { name } = h.backend.services.get(service.id)!;
+  h.backend.services.set('old:web:80', { ...service, id: 'old:web:80', name });
+  h.boot(options);
+  await h.settle();
+  expect(h.ids).toEqual([service.id]);
+});

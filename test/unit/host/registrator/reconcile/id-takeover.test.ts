@@ -1,5 +1,6 @@
 // Tests that a container which waits for another one's service ID reports a conflict only if the other one keeps the ID.
 import { expect, test } from 'vitest';
+import { EngineError } from '../../../../../src/base/interfaces/index.ts';
 import { ownershipOf } from '../../../../../src/host/registrator/index.ts';
 import { recordingLogger } from '../../../../helpers/logger.ts';
 import { type Host, host } from './simulated-host.ts';
@@ -19,7 +20,7 @@ async function restart(h: Host, slowContainer: string) {
   const registrator = h.boot({}, logger);
   await h.settle(2_000);
   const problems = () => registrator.status().problems.map(({ text }) => text);
-  return { warnings: lines.filter((line) => line.startsWith('WARN')), problems };
+  return { registrator, lines, warnings: lines.filter((line) => line.startsWith('WARN')), problems };
 }
 
 async function recreateWhileStopped(ports: number[]) {
@@ -86,3 +87,46 @@ test.each([0, 1])(
     expect(problems()).toEqual([expect.stringContaining('is already used by container a;')]);
   },
 );
+
+test('the conflict with an old service that cannot be removed is logged once', async () => {
+  const { h, recreated } = await recreateWhileStopped([80]);
+  const refusal = Object.assign(new Error('Permission denied'), { statusCode: 403 });
+  h.backend.deregister = () => new Promise((_, reject) => h.clock.after(50, () => reject(refusal)));
+  const { registrator, lines } = await restart(h, recreated);
+  registrator.reconcile();
+  await h.settle(500);
+  expect(lines.filter((line) => line.includes('is already used'))).toHaveLength(1);
+});
+
+test('a shared SERVICE_ID is reported after a restart although Docker does not describe its holder', async () => {
+  const h = await host();
+  const labels = { SERVICE_ID: 'one' };
+  const first = h.run('a', { labels });
+  await h.settle();
+  await h.registrator.stop('leave-services');
+  h.run('b', { labels });
+  const inspect = h.engine.inspectContainer.bind(h.engine);
+  h.engine.inspectContainer = (id, signal) =>
+    id === first ? Promise.reject(new EngineError('simulated failure', 500)) : inspect(id, signal);
+  const { problems } = await restart(h, first);
+  expect(problems()).toContainEqual(expect.stringContaining('is already used by container 000000000001;'));
+});
+
+test("after a restart, a crashed container reports that an exited one's kept service has its ID", async () => {
+  const options = { deregister: { kind: 'keep-critical', keepMs: 30_000 } } as const;
+  const h = await host(options);
+  const labels = { SERVICE_ID: 'one' };
+  const first = h.run('a', { labels });
+  await h.settle();
+  h.engine.die(first, 1);
+  await h.settle();
+  await h.registrator.stop('leave-services');
+  const registrator = h.boot(options);
+  await h.settle();
+  h.engine.silently(() => h.run('b', { labels }));
+  h.engine.dieRestarting('b', 1);
+  await h.settle();
+  expect(registrator.status().problems).toMatchObject([
+    { container: 'b', text: expect.stringContaining('is already used by container a;') },
+  ]);
+});

@@ -12,9 +12,11 @@ import { Host } from './simulated-host.ts';
 
 const randomId = '3f2b6c1e-8a4d-4c0f-9b7e-5d1a2c3e4f60';
 const never = { kind: 'never' } as const;
+const kept = { kind: 'on-success' } as const;
 
 test.each([
   { container: 'stopped', engine: 'Podman Engine', options: {}, remaining: 0 },
+  { container: 'stopped', engine: 'Podman Engine', options: { isOnlyEngine: true, deregister: kept }, remaining: 1 },
   { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true }, remaining: 0 },
   { container: 'removed', engine: 'Podman Engine', options: {}, remaining: 1 },
   { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true, deregister: never }, remaining: 1 },
@@ -44,10 +46,11 @@ test.each([
     await runRegistrator({ engineId: randomId });
     expect(backend.services.size).toBe(1);
 
-    engine.stop(id);
+    engine.stop(id, 1);
     if (row.container === 'removed') engine.remove(id);
     await runRegistrator(row.options);
     expect(backend.services.size).toBe(row.remaining);
+    expect(backend.writes.filter((write) => write.startsWith('deregister'))).toHaveLength(1 - row.remaining);
   },
 );
 

@@ -1,6 +1,6 @@
 // The mirror of a HEALTHCHECK while Docker gives no result.
 import { describe, expect, test, vi } from 'vitest';
-import { EngineError, type ProcessState } from '../../../../../src/base/interfaces/index.ts';
+import { EngineError, type ProcessState, sleep } from '../../../../../src/base/interfaces/index.ts';
 import { host } from './simulated-host.ts';
 
 async function setUp(state: ProcessState = 'running') {
@@ -133,5 +133,46 @@ test('a registrator that has stopped does not look at processes', async () => {
   const { made, processStateOf } = await setUp();
   await made.registrator.stop('leave-services');
   await made.settle(20_000);
+  expect(processStateOf).not.toHaveBeenCalled();
+});
+
+test('a mirror does not fail at the first look at an ended process that earlier looks have found running', async () => {
+  const { made, mirror, processStateOf, lock } = await setUp();
+  await made.settle(6_000);
+  lock();
+  processStateOf.mockResolvedValue('ended');
+  await made.settle(5_000);
+  expect(mirror().status).toBe('passing');
+});
+
+test('a container that starts during a look is included in the next one', async () => {
+  const { made, processStateOf } = await setUp('unknown');
+  processStateOf.mockImplementationOnce(async () => {
+    made.run('late', { healthcheck: { Test: ['CMD', 'true'] } });
+    await sleep(made.clock, 100);
+    return 'unknown';
+  });
+  await made.settle(11_000);
+  expect(processStateOf).toHaveBeenCalledTimes(3);
+});
+
+test('a registrator that stops during a look leaves no timer that would delay the exit', async () => {
+  const { made, processStateOf } = await setUp();
+  processStateOf.mockImplementationOnce(async () => {
+    await made.registrator.stop('leave-services');
+    return 'running';
+  });
+  await made.settle(6_000);
+  expect(made.clock.pendingTimers).toBe(0);
+});
+
+test('the process of a container that is known to have exited is not looked for', async () => {
+  const made = await host({ deregister: { kind: 'never' } });
+  const processStateOf = vi.fn(async () => 'ended');
+  Object.assign(made.engine, { processStateOf });
+  const container = made.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+  await made.settle();
+  made.engine.die(container, 1);
+  await made.settle(6_000);
   expect(processStateOf).not.toHaveBeenCalled();
 });

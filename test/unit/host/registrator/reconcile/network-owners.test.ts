@@ -20,3 +20,18 @@ test('a container that shares a network is drained and deregistered with the own
   await h.settle();
   expect(h.ids).toEqual([]);
 });
+
+test("the end of a network's owner is noticed although the first registration of its dependent has failed", async () => {
+  const h = await host();
+  const owner = h.run('vpn', {
+    published: { '80/tcp': [{ HostPort: '80' }], '81/tcp': [{ HostPort: '81' }] },
+    labels: { SERVICE_IGNORE: 'true' },
+  });
+  h.backend.refuse = ({ port }) => (port === 81 ? 'No cluster leader' : undefined);
+  h.engine.run({ name: 'web', networkMode: `container:${owner}`, exposed: ['80/tcp', '81/tcp'] });
+  await h.settle();
+  expect(h.ids).toEqual(['reghost:web:80']);
+  h.engine.die(owner);
+  await h.settle();
+  expect(h.ids).toEqual([]);
+});

@@ -1,4 +1,5 @@
 // Tests which of the ports that have listened a later process of the agent knows.
+import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { OpenedPorts } from '../../../../../src/host/registrator/index.ts';
 import { silentLogger } from '../../../../helpers/logger.ts';
@@ -19,9 +20,8 @@ test('the file keeps the running containers of an earlier process, and loses tho
   opened.forget('exits');
   opened.forgetUnclaimed();
   opened.record('new', run);
-  await expect
-    .poll(() => JSON.parse(files.files.get('opened-ports.json')!) as unknown)
-    .toEqual({ running: run, new: run });
+  await setImmediate();
+  expect(JSON.parse(files.files.get('opened-ports.json')!)).toEqual({ running: run, new: run });
 });
 
 test.each([[80], [[80, '81']]])('the damaged ports %j do not affect another container', async (ports) => {

@@ -54,3 +54,18 @@ test('a service leaves if the first lookup has failed and the token cannot list 
   const { lastInstances } = await stopping.adjust('own', mapping, 'deregister', undefined);
   expect((await stopping.adjust('own', mapping, 'deregister', lastInstances)).mapping.services).toEqual([]);
 });
+
+test('an alias leaves with its own service, although another service of the container stays', async () => {
+  const stopping = new StoppingServices({
+    instancesOf: async ({ definition }) => (definition.name === 'last' ? [own] : [own, other]),
+    isEnding: () => false,
+    logger: silentLogger,
+  });
+  const labels = { SERVICE_80_NAME: 'last', SERVICE_81_NAME: 'shop', SERVICE_81_ALIAS: 'www' };
+  const before = map({ publish: { 80: ['8080'], 81: ['8081'] }, labels }, {}, { note: 'stopping' });
+  const { mapping } = await stopping.adjust('own', before, 'deregister', undefined);
+  expect([before, mapping].map(({ services }) => services.map(({ definition }) => definition.name))).toEqual([
+    ['last', 'shop', 'www'],
+    ['last'],
+  ]);
+});

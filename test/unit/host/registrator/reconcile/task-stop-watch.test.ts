@@ -63,3 +63,19 @@ test('polling runs only while a task is running, and ends with the registrator',
   stop.abort();
   expect(clock.pendingTimers).toBe(0);
 });
+
+test('a request that the shutdown interrupts causes no warning and no further poll', async () => {
+  const { clock, watch, stop, ecsAgent, lines } = setUp();
+  ecsAgent.isDown = true;
+  const observed = watch.observe('a', task);
+  stop.abort();
+  await observed;
+  expect([lines, clock.pendingTimers]).toEqual([[], 0]);
+});
+
+test('a registrator without an ECS agent does not warn about it', async () => {
+  const { logger, lines } = recordingLogger();
+  const stopping = new AbortController().signal;
+  const watch = new TaskStopWatch({ clock: new VirtualClock(), logger, stopping, onTaskStop: () => {} });
+  expect([await watch.observe('a', task), lines]).toEqual([false, []]);
+});
