@@ -82,4 +82,19 @@ describe('the backend cache', () => {
     });
     expect(cache.owners(engines)).toEqual([]);
   });
+
+  test('a container keeps its other services when one is deregistered, and owns none for another engine', () => {
+    const cache = new BackendCache();
+    for (const id of ['old', 'new']) cache.registered({ ...definition, id });
+    cache.deregistered('old');
+    expect([cache.ownedBy(idOf('w1'), engines), cache.owners(new Set(['OTHER']))]).toEqual([['new'], []]);
+  });
+
+  test('a write that ends after a list response has dropped its service leaves no entry', () => {
+    const cache = new BackendCache();
+    cache.recordCheckUpdate('gone', 'service:gone:health', 'passing', '');
+    cache.invalidate('gone');
+    cache.deregistered('gone');
+    expect([...cache.all()]).toEqual([]);
+  });
 });

@@ -142,6 +142,11 @@ test("a paused container whose state check gets its other ID keeps its HEALTHCHE
     [`service:${web}:health`]: { type: 'ttl' },
     [`service:${web}:1`]: { status: 'passing' },
   });
+  h.engine.kill(id, 15);
+  h.engine.unpause(id);
+  h.engine.setHealth(id, 'healthy');
+  await h.settle();
+  expect(h.check(web, 'health')?.status).toBe('passing');
 });
 
 test('of two containers that start together and need the same check ID, only one is registered', async () => {
@@ -267,12 +272,17 @@ test('after a rename, a service and its alias each take over the maintenance mod
   expect(register.mock.calls.slice(0, 2).map(([, , others]) => others?.previousId)).toEqual([web, `${web}:www`]);
 });
 
-test('a service that an API client has replaced is no longer reported as that of the container', async () => {
-  const { h, id } = await setUp();
+test("a service that an API client has replaced is not reported as the container's, or as deregistered", async () => {
+  const h = new Host();
+  const { logger, lines } = recordingLogger();
+  const id = h.run('web');
+  const registrator = h.boot({}, logger);
+  await h.settle();
+  lines.length = 0;
   h.backend.addForeign(web, 'foreign');
   h.engine.die(id);
   await h.settle();
-  expect(h.registrator.status().services).toEqual([]);
+  expect([registrator.status().services, lines]).toEqual([[], []]);
 });
 
 test('neither a pause nor a new registration during a stop is logged as a drain', async () => {
@@ -304,4 +314,15 @@ test('a full reconciliation without a change sends only the list request', async
   h.registrator.reconcile();
   await h.settle();
   expect(h.backend.log).toEqual(['list']);
+});
+
+test('a renamed service takes over from its former ID only once, although that cannot be deregistered', async () => {
+  const { h, id } = await setUp();
+  h.backend.deregister = () => Promise.reject(Object.assign(new Error('Permission denied'), { statusCode: 403 }));
+  const register = vi.spyOn(h.backend, 'register');
+  h.engine.rename(id, 'shop');
+  await h.settle();
+  h.engine.pause(id);
+  await h.settle();
+  expect(register.mock.calls.map(([, , others]) => others?.previousId)).toEqual([web, undefined]);
 });

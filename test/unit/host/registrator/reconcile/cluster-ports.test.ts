@@ -249,6 +249,24 @@ describe('registration', () => {
     expect(host.ids.filter((id) => host.clusterPortOf(id) > 0)).toEqual(['reghost:db:5432', 'reghost:web:80']);
   });
 
+  test('a published port loses its cluster port when the table ends its support', async () => {
+    const host = await new HostWithTable().startAgent();
+    await host.start('web', { published: chosenPort });
+    host.table.hasClusterPorts = false;
+    host.registrator.reconcile();
+    await host.settle();
+    expect(host.backend.services.get('reghost:web:80')!.meta).not.toHaveProperty('portolan-cluster-port');
+  });
+
+  test('a service is not registered with a cluster port if the table omits its entry', async () => {
+    const host = await new HostWithTable().startAgent();
+    // The model omits an entry while it attributes the address to another container.
+    vi.spyOn(host.model.registrations, 'setPorts').mockReturnValue();
+    vi.spyOn(host.table, 'applied').mockRejectedValue(new Error('the table has no entry'));
+    await host.start('db', unpublished);
+    expect(host.ids).toEqual([]);
+  });
+
   test("an address that is not the host's own gets no cluster port", async () => {
     const host = await new HostWithTable().startAgent({ ip: '203.0.113.5' });
     await host.start('web', { published: chosenPort });

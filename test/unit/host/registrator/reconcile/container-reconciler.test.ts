@@ -239,7 +239,7 @@ test('a task whose only service has its address from a label needs no address fr
 test('a task without an address is explained by the missing answer of the ECS agent', async () => {
   const { registrator } = await withTask(undefined);
   expect((await registrator.explain('web')).containers[0]!.skipped).toMatchObject([
-    { reason: expect.stringContaining('ECS agent') },
+    { reason: expect.stringContaining("did not report the task's address") },
   ]);
 });
 

@@ -321,3 +321,13 @@ test.each<[string, Partial<FakeContainerSpec>, RegExp]>([
 ])('%s', async (_title, spec, pattern) => {
   expect(await logOf(spec)).toContainEqual(expect.stringMatching(pattern));
 });
+
+test("a paused container does not displace another one's service that has the ID of its state check", async () => {
+  const h = await host();
+  const id = h.run('web');
+  h.run('other', { labels: { SERVICE_ID: `${web}:container`, SERVICE_CHECK_TTL: '1h' } });
+  await h.settle();
+  h.engine.pause(id);
+  await h.settle();
+  expect([h.ids, h.registrator.status().problems]).toEqual([[web, `${web}:container`], []]);
+});

@@ -115,6 +115,7 @@ test('the check is removed at the next start although the agent has reported a f
   const addCheck = h.backend.addCheck.bind(h.backend);
   h.backend.addCheck = async (...args) => {
     await addCheck(...args);
+    h.engine.start('mirrored');
     throw Object.assign(new Error('No leader'), { statusCode: 500 });
   };
   // A container with only a mirror has no check whose restart would cause a registration anyway.
@@ -122,8 +123,7 @@ test('the check is removed at the next start although the agent has reported a f
   await h.settle();
   h.engine.die(mirrored, 3);
   await h.settle();
-  h.engine.start(mirrored);
-  await h.settle();
+  expect(h.backend.writes).toContain('add check service:reghost:mirrored:80:container');
   expect(h.check('reghost:mirrored:80', 'container')).toBeUndefined();
 });
 
@@ -132,7 +132,7 @@ test('a backend without checks keeps the service, and reports no problem', async
   Object.assign(h.backend, { addCheck: undefined });
   h.engine.die(id, 3);
   await h.settle();
-  expect([h.ids, h.registrator.status().problems]).toEqual([[web], []]);
+  expect(h.registrator.status()).toMatchObject({ backend: { state: 'up' }, services: [{ id: web }], problems: [] });
 });
 
 test.each<[string, (backend: Host['backend']) => unknown]>([
@@ -161,10 +161,12 @@ test('a crash after a stop that an operator has cleared is not described as a st
   expect(h.check(web, 'container')).toMatchObject(exited);
 });
 
-test('with -deregister=keep-critical, the service of a removed container is deregistered after that time', async () => {
+test('with -deregister=keep-critical, the time of a removed container counts from its exit', async () => {
   const { h, id } = await setUp({ deregister: { kind: 'keep-critical', keepMs: 3_000 } });
+  h.engine.die(id, 3);
+  await h.settle(2_000);
   h.engine.remove(id);
-  await h.settle(2_900);
+  await h.settle(900);
   expect(h.ids).toEqual([web]);
   await h.settle(200);
   expect(h.ids).toEqual([]);
@@ -182,4 +184,16 @@ test('a restart loop is still described as one after a restart of the registrato
   h.boot({ deregister: { kind: 'on-success' }, flapCount: 3 });
   await h.settle(5_000);
   expect(h.check(web, 'container')?.output).toMatch(/^restart loop/);
+});
+
+test("no check is added if other services' checks have both IDs", async () => {
+  const { h, id } = await setUp();
+  const check = { status: 'passing', output: '', type: 'ttl' };
+  const checks = new Map([`service:${web}:container`, `portolan-container-state:${web}`].map((each) => [each, check]));
+  h.backend.addForeign('other', 'other');
+  h.backend.services.set('other', { ...h.backend.services.get('other')!, checks });
+  h.backend.log.length = 0;
+  h.engine.die(id, 3);
+  await h.settle();
+  expect(h.backend.writes).toEqual([]);
 });

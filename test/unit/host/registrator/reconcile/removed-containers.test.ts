@@ -1,10 +1,11 @@
 // Tests that the registrator's memory does not grow with the containers that a host has had.
 import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { fieldsOf } from '../../../../../src/base/lib/index.ts';
 import { WaitingHost } from './simulated-host.ts';
 
-/** Returns a function that counts the maps that have a key. It sees the maps that are written from now on. */
-function watchMaps(): (key: string) => number {
+/** Returns a function that counts the maps with an entry for a container. It sees the maps that are written from now on. */
+function watchMaps(): (container: string) => number {
   const maps = new Set<Map<unknown, unknown>>();
   for (const name of ['set', 'getOrInsert'] as const) {
     const original = Reflect.get(Map.prototype, name);
@@ -14,7 +15,10 @@ function watchMaps(): (key: string) => number {
     };
     onTestFinished(() => void (Map.prototype[name] = original));
   }
-  return (key) => [...maps].filter((map) => map.has(key)).length;
+  return (container) =>
+    [...maps].filter(
+      (map) => map.has(container) || map.values().some((value) => fieldsOf(value)?.['container'] === container),
+    ).length;
 }
 
 test.each([

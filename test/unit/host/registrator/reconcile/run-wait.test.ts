@@ -115,3 +115,28 @@ test('the note about an invalid check that has the ID of the wait is registered 
   await h.startAgent();
   expect(h.backend.definitions.get(web)!.checks).toMatchObject([{ id: portWaitCheckId(web), name: 'Invalid check' }]);
 });
+
+test('a sidecar with NET_ADMIN ends the wait of a renamed container, whose network it joins by the new name', async () => {
+  const h = new WaitingHost();
+  h.run('old');
+  await h.startAgent();
+  h.engine.rename('old', 'web');
+  await h.settle();
+  expect(waitOf(h)).toBe('starting');
+  h.engine.run({ name: 'rules', networkMode: 'container:web', hostConfig: { CapAdd: ['NET_ADMIN'] } });
+  await h.settle();
+  expect(waitOf(h)).toBe('open');
+});
+
+test('a closed port is unused beside one that works at the registered loopback address', async () => {
+  const h = new WaitingHost();
+  h.listeners = ['127.0.0.1:80'];
+  h.engine.run({
+    name: 'web',
+    networkMode: 'host',
+    exposed: ['80/tcp', '81/tcp'],
+    labels: { SERVICE_80_NAME: 'web', SERVICE_81_NAME: 'admin' },
+  });
+  await h.startAgent({ ip: '127.0.0.1' });
+  expect([waitOf(h), waitOf(h, 'reghost:web:81')]).toEqual(['open', 'unused']);
+});
