@@ -6,19 +6,13 @@ import { WaitingHost } from './simulated-host.ts';
 
 /** Returns a function that counts the maps with an entry for a container. It sees the maps that are written from now on. */
 function watchMaps(): (container: string) => number {
-  const maps = new Set<Map<unknown, unknown>>();
-  for (const name of ['set', 'getOrInsert'] as const) {
-    const original = Reflect.get(Map.prototype, name);
-    Map.prototype[name] = function (this: Map<unknown, unknown>, key: unknown, value: unknown) {
-      maps.add(this);
-      return original.call(this, key, value);
-    };
-    onTestFinished(() => void (Map.prototype[name] = original));
-  }
-  return (container) =>
-    [...maps].filter(
-      (map) => map.has(container) || map.values().some((value) => fieldsOf(value)?.['container'] === container),
-    ).length;
+  const spies = [vi.spyOn(Map.prototype, 'set'), vi.spyOn(Map.prototype, 'getOrInsert')];
+  for (const spy of spies) onTestFinished(() => spy.mockRestore());
+  return (container) => {
+    const maps = new Set(spies.flatMap(({ mock }) => mock.contexts as Map<unknown, unknown>[]));
+    const isOfContainer = (value: unknown): boolean => fieldsOf(value)?.['container'] === container;
+    return [...maps].filter((map) => map.has(container) || map.values().some(isOfContainer)).length;
+  };
 }
 
 test.each([
