@@ -52,6 +52,9 @@ function describeResult(event: TimelineEvent): string {
 
 function describeExit({ cause, exitCode, restartLoop }: TimelineEvent): string {
   const loop = restartLoop === undefined ? '' : `, in a restart loop (${restartLoop.exits} exits)`;
+  // Docker had restarted the container before the agent could read its exit code.
+  if (exitCode === undefined)
+    return `${isFailedExit(cause) ? faultLabelOf(cause) : 'exited'}, with an unknown exit code`;
   if (cause === 'stopped') return exitCode === 0 ? 'was stopped' : `was stopped, with exit code ${exitCode}`;
   if (isFailedExit(cause)) return `${faultLabelOf(cause)}, with exit code ${exitCode}${loop}`;
   return `${exitCode === 0 ? 'exited' : `exited with code ${exitCode}`}${loop}`;

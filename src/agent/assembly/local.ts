@@ -271,6 +271,7 @@ function createRegistrators(
       random,
       logger: logger.named('registrator'),
       metrics: gauges.add(),
+      seriesOf: (id) => exits.ledger.seriesOf(id),
       onEngineEvent: (event) => exits.record(event),
       onEngineUp: () => {
         problem.connected();

@@ -9,7 +9,7 @@ import {
   type Logger,
   type Timer,
 } from '../../base/interfaces/index.ts';
-import { ChangeIndex, nsPerMs, StateFile } from '../../base/lib/index.ts';
+import { ChangeIndex, nsPerMs, StateFile, withTimeout } from '../../base/lib/index.ts';
 import { type ContainerExit, deployedNameOf, type NodeService } from '../../base/model/index.ts';
 import {
   decodeStoredRuns,
@@ -21,6 +21,8 @@ import {
   requestOfSignal,
   type RunFacts,
   type RunHistory,
+  settlingMs,
+  signalCauseMs,
   type StoredRuns,
 } from '../../host/containers/index.ts';
 import {
@@ -35,16 +37,16 @@ import {
   workloadOf,
 } from '../../host/registrator/index.ts';
 
-/** The maximum number of stopped containers that one update inspects for a missed crash. */
+/** The maximum number of missed exits that one update examines, apart from those of deployed containers. */
 const inspectionsMax = 20;
-/** How long the engine may take to tell the time of its start, in ms. */
+/** How long the engine may take to answer a question about the past, in ms. */
 const engineTimeoutMs = 5_000;
-/** The delay before new services are stored, in ms. */
-const storeDelayMs = 200;
 /** From this number of containers, the events of a burst share one pass over the ledger, which takes milliseconds. */
 const batchedContainersMin = 100;
-/** How long such a pass is delayed, in ms. */
+/** How long such a pass is delayed, and the one that stores new services, in ms. */
 const batchMs = 200;
+
+type Engine = Pick<DockerEngine, 'inspectNetwork' | 'pastEvents'>;
 
 interface RecorderOptions {
   readonly clock: Clock;
@@ -52,7 +54,7 @@ interface RecorderOptions {
   readonly files: FileStore | undefined;
   readonly labelNamespace: string;
   readonly registrators: () => readonly Pick<Registrator, 'trackedContainers' | 'explain' | 'excludes'>[];
-  readonly engines?: readonly Pick<DockerEngine, 'inspectNetwork'>[];
+  readonly engines?: readonly Engine[];
   readonly services: () => Iterable<Pick<NodeService, 'Service' | 'Meta'>>;
   readonly onChange?: (change: LedgerChange) => void;
 }
@@ -61,8 +63,8 @@ const kinds: readonly LedgerEvent['kind'][] = ['start', 'kill', 'die', 'oom', 's
 const podmanKinds: Readonly<Record<string, string>> = { died: 'die', remove: 'destroy' };
 
 export class ContainerRecorder extends ChangeIndex {
+  readonly ledger: Ledger;
   readonly #options: RecorderOptions;
-  readonly #ledger: Ledger;
   readonly #file: StateFile<StoredRuns>;
   #loading: Promise<void> | undefined;
   #isLoaded = false;
@@ -78,7 +80,7 @@ export class ContainerRecorder extends ChangeIndex {
     const { clock, files, logger } = options;
     const consequence = 'stopped containers are judged by their exit codes';
     this.#options = options;
-    this.#ledger = new Ledger(clock.wallMs());
+    this.ledger = new Ledger(clock.wallMs());
     this.#file = new StateFile({
       files,
       logger,
@@ -104,18 +106,14 @@ export class ContainerRecorder extends ChangeIndex {
   }
 
   historyOf(container: Inspection): RunHistory {
-    return this.#ledger.historyOf(container, this.#now());
-  }
-
-  isLeftOver(container: Inspection): boolean {
-    return this.#ledger.isLeftOver(container);
+    return this.ledger.historyOf(container, this.#now());
   }
 
   /** The first call must precede the registrator's start, because the restored services show which containers were running. */
   load(): Promise<void> {
     if (this.#loading === undefined) this.#recordServices(() => true);
     return (this.#loading ??= this.#file.read().then(({ value }) => {
-      this.#ledger.restore(value ?? {});
+      this.ledger.restore(value ?? {});
       this.#needsFile = value !== undefined;
       this.#isLoaded = true;
     }));
@@ -127,11 +125,11 @@ export class ContainerRecorder extends ChangeIndex {
     // An exiting container leaves its networks first, so the registrator can remove its services before the exit's event.
     if (type === 'network' && action === 'disconnect')
       this.#recordServices((id) => id === actor.Attributes['container']);
-    const kind = type === 'container' ? kinds.find((it) => it === (podmanKinds[action] ?? action)) : undefined;
-    if (kind === undefined || isProbeContainerName(actor.Attributes['name'] ?? '')) return;
-    if (kind === 'die') this.#recordServices((id) => id === actor.ID);
-    this.#publish(this.#ledger.record(this.#ledgerEventOf(kind, event), this.#now()));
-    if (kind === 'oom') this.increment();
+    const ledgerEvent = this.#ledgerEventOf(event);
+    if (ledgerEvent === undefined) return;
+    if (ledgerEvent.kind === 'die') this.#recordServices((id) => id === actor.ID);
+    this.#publish(this.ledger.record(ledgerEvent, this.#now()));
+    if (ledgerEvent.kind === 'oom') this.increment();
   }
 
   /** Must be called when services are registered, so that a later process expects their containers to run. */
@@ -139,7 +137,7 @@ export class ContainerRecorder extends ChangeIndex {
     // The registrations of a burst share one pass and one write.
     if (this.#isStoreDue) return;
     this.#isStoreDue = true;
-    this.#options.clock.after(storeDelayMs, () => {
+    this.#options.clock.after(batchMs, () => {
       this.#isStoreDue = false;
       this.#recordServices(() => true);
       this.#publish([]);
@@ -152,33 +150,58 @@ export class ContainerRecorder extends ChangeIndex {
    */
   async observeAll(containers: readonly Inspection[]): Promise<void> {
     await this.load();
-    this.#publish(this.#ledger.observe(containers, this.#now()));
-    const missed = (): readonly Inspection[] => containers.filter((each) => this.#ledger.mayHaveCrashed(each));
-    const candidates = missed().slice(0, inspectionsMax);
-    const engineStartMs = candidates.length > 0 ? await this.#engineStartMs() : 0;
-    for (const { id } of candidates) {
-      for (const registrator of this.#options.registrators()) {
-        try {
-          const [container] = (await registrator.explain(id)).containers;
-          const isIgnored = await registrator.excludes(id);
-          if (container !== undefined)
-            this.#publish(this.#ledger.recover(container, this.#now(), isIgnored, engineStartMs));
-        } catch (error) {
-          this.#options.logger.debug('Cannot inspect a stopped container', { container: id, error });
-        }
+    this.ledger.observe(containers, this.#now());
+    const missed = (): readonly Inspection[] => containers.filter((each) => this.ledger.hasMissedExit(each));
+    const examined = missed().filter(({ deployment }, index) => deployment !== undefined || index < inspectionsMax);
+    const engineStartMs = examined.some(({ deployment }) => deployment === undefined) ? await this.#engineStartMs() : 0;
+    this.#publish((await Promise.all(examined.map((each) => this.#recover(each, engineStartMs)))).flat());
+    this.#needsList = missed().length > 0;
+  }
+
+  async #recover(listed: Inspection, engineStartMs: number): Promise<readonly LedgerChange[]> {
+    const { id, state, deployment } = listed;
+    const recover = async (container: Inspection, isIgnored = false): Promise<readonly LedgerChange[]> => {
+      const events = await this.#eventsOfLastExit(container);
+      return this.ledger.recover(container, this.#now(), { events, engineStartMs, isIgnored });
+    };
+    if (deployment !== undefined || state === 'running') return await recover(listed);
+    // The list has only the exit code of any other container.
+    for (const registrator of this.#options.registrators()) {
+      try {
+        const [container] = (await registrator.explain(id)).containers;
+        if (container !== undefined) return await recover(container, await registrator.excludes(id));
+      } catch (error) {
+        this.#options.logger.debug('Cannot inspect a stopped container', { container: id, error });
       }
     }
-    this.#needsList = missed().length > 0;
+    return [];
+  }
+
+  async #eventsOfLastExit({ id, run }: Inspection): Promise<readonly LedgerEvent[]> {
+    if (run === undefined) return [];
+    // The engine would wait for a time in the future.
+    const untilMs = Math.min(run.exitedMs + settlingMs, this.#now().wallMs);
+    const period = { sinceMs: run.exitedMs - signalCauseMs, untilMs };
+    const events = await this.#askEngines(
+      async (engine, signal) => (await engine.pastEvents?.(id, period, signal)) ?? [],
+    );
+    return events.flat().flatMap((event) => this.#ledgerEventOf(event) ?? []);
   }
 
   /** Docker recreates its default network at each start that follows a stop of all containers. 0 means unknown. */
   async #engineStartMs(): Promise<number> {
+    const networks = await this.#askEngines((engine, signal) => engine.inspectNetwork('bridge', signal));
+    return Math.max(0, ...networks.map(({ Created = '' }) => Date.parse(Created) || 0));
+  }
+
+  /** Returns the responses of the engines that give one. */
+  async #askEngines<T>(request: (engine: Engine, signal: AbortSignal) => Promise<T>): Promise<T[]> {
     const { clock, engines = [] } = this.#options;
-    const timeout = new AbortController();
-    const timer = clock.after(engineTimeoutMs, () => timeout.abort());
-    const results = await Promise.allSettled(engines.map((engine) => engine.inspectNetwork('bridge', timeout.signal)));
-    timer.cancel();
-    return Math.max(0, ...results.map((it) => (it.status === 'fulfilled' && Date.parse(it.value.Created ?? '')) || 0));
+    const timeoutError = (): Error => new Error('the engine does not respond');
+    const responses = engines.map((engine) =>
+      withTimeout(clock, engineTimeoutMs, timeoutError, undefined, (signal) => request(engine, signal)),
+    );
+    return (await Promise.allSettled(responses)).flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []));
   }
 
   #now(): Instant {
@@ -192,13 +215,13 @@ export class ContainerRecorder extends ChangeIndex {
       const id = ownershipOf({ meta: meta ?? {} })?.container;
       if (id !== undefined && matches(id)) names.getOrInsert(shortId(id), []).push(name);
     }
-    for (const [id, own] of names) this.#ledger.recordServices(id, own);
+    for (const [id, own] of names) this.ledger.recordServices(id, own);
   }
 
   #publish(changes: readonly LedgerChange[]): void {
     const { clock, onChange } = this.#options;
     for (const change of changes) onChange?.(change);
-    if (this.#ledger.size < batchedContainersMin) return this.#pass();
+    if (this.ledger.size < batchedContainersMin) return this.#pass();
     if (this.#isPassDue) return;
     this.#isPassDue = true;
     this.#timer?.cancel();
@@ -210,19 +233,21 @@ export class ContainerRecorder extends ChangeIndex {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#isPassDue = false;
-    const before = this.#published;
-    this.#published = this.#ledger.exits(nowMs);
-    if (!isDeepStrictEqual(before, this.#published)) this.increment();
+    const { exits, nextChangeMs } = this.ledger.exits(nowMs);
+    const hasChanged = !isDeepStrictEqual(exits, this.#published);
+    this.#published = exits;
+    if (hasChanged) this.increment();
     this.#timer?.cancel();
-    const delayMs = this.#ledger.nextChangeMs(nowMs) - nowMs;
-    if (delayMs < Infinity) this.#timer = clock.after(delayMs, () => this.#pass());
+    if (nextChangeMs < Infinity) this.#timer = clock.after(nextChangeMs - nowMs, () => this.#pass());
     // A host on which no container has had a service gets no file.
-    this.#needsFile ||= Object.keys(this.#ledger.storedRuns(nowMs)).length > 1;
-    if (this.#isLoaded && this.#needsFile) void this.#file.tryWrite(() => this.#ledger.storedRuns(clock.monotonicMs()));
+    this.#needsFile ||= Object.keys(this.ledger.storedRuns(nowMs)).length > 1;
+    if (this.#isLoaded && this.#needsFile) void this.#file.tryWrite(() => this.ledger.storedRuns(clock.monotonicMs()));
   }
 
   /** The attributes of an event include the container's labels. */
-  #ledgerEventOf(kind: LedgerEvent['kind'], { Actor: { ID, Attributes: labels }, timeNano }: EngineEvent): LedgerEvent {
+  #ledgerEventOf({ Type, Action, Actor: { ID, Attributes: labels }, timeNano }: EngineEvent): LedgerEvent | undefined {
+    const kind = kinds.find((it) => it === (podmanKinds[Action] ?? Action));
+    if (Type !== 'container' || kind === undefined || isProbeContainerName(labels['name'] ?? '')) return undefined;
     const id = shortId(ID);
     const { name = id, image = '', signal = '', exitCode: code = labels['containerExitCode'] ?? '' } = labels;
     const common = { id, name, image, workload: workloadOf(labels), engineMs: Number(timeNano) / nsPerMs };

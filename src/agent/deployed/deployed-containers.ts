@@ -97,7 +97,7 @@ export class DeployedContainers extends ChangeIndex {
     const stopped = this.#listed
       .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
       // Docker does not record when a start has failed, so it may have been long before the agent's installation.
-      .filter((container) => !exits.isLeftOver(container));
+      .filter((container) => !exits.ledger.isLeftOver(container));
     const byId = new Map([...stopped, ...tracked()].map((container) => [container.id, container]));
     const containers = this.withVerdicts(this.#withoutRemoved([...byId.values()]));
     return failuresIn({ containers, exits: exits.current, deployed: this.#current }, clock.wallMs());

@@ -12,8 +12,8 @@ import {
   withoutUnusedPorts,
 } from '../../base/model/index.ts';
 import type { Inspection } from './inputs.ts';
-import { type RunHistory, settlingMs } from './ledger.ts';
-import { endedRunOf, isCompletedBatch, isFailedStart, stableRunMs } from './runs.ts';
+import type { RunHistory } from './ledger.ts';
+import { endedRunOf, isCompletedBatch, isFailedStart, settlingMs, stableRunMs } from './runs.ts';
 
 interface Observation extends RunHistory {
   readonly container: Inspection;

@@ -1,7 +1,7 @@
 /** The bounded list of a host's latest events, which is its timeline. */
 import { BoundedMap, copiedPrefix } from '../../base/lib/index.ts';
 import { isCheckEvent, type TimelineEvent } from '../../base/model/index.ts';
-import type { LedgerChange, NewEvent } from './ledger.ts';
+import type { LedgerChange, NewEvent } from './entry.ts';
 
 /** The limits of the stored events. They usually take under 1 MB, and all fit with the longest outputs in ASCII. */
 const eventLimits = { lengthMax: 2_000, bytesMax: 6_000_000 };
@@ -57,7 +57,7 @@ export class History {
 
   apply(change: LedgerChange, wallMs: number): void {
     const exit = this.#containers.get(change.id)?.exit ?? 0;
-    if ('cause' in change) return this.amend(exit, { cause: change.cause });
+    if ('correction' in change) return this.amend(exit, change.correction);
     const { event, isRepetition } = change;
     if (isRepetition !== undefined) this.#repeatsUntilMs.set(event.container, isRepetition ? wallMs + repetitionMs : 0);
     const index = this.add(event, wallMs);
@@ -72,7 +72,7 @@ export class History {
     return this.#last;
   }
 
-  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck' | 'health'>): void {
+  amend(index: number, fields: Partial<TimelineEvent>): void {
     for (const queue of [this.#events, this.#loopEvents, this.#checkEvents]) queue.amend(index, fields);
   }
 }
@@ -117,7 +117,7 @@ class EventQueue {
   }
 
   /** Changes an event, if this queue has it. */
-  amend(index: number, fields: Pick<TimelineEvent, 'cause' | 'hasCheck' | 'health'>): void {
+  amend(index: number, fields: Partial<TimelineEvent>): void {
     const entry = this.#entries.get(index);
     if (entry !== undefined) entry.event = { ...entry.event, ...fields };
   }

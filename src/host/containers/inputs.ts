@@ -48,3 +48,9 @@ export interface Inspection extends Workload {
   readonly startError?: string;
   readonly reportedState?: ReportedState;
 }
+
+export const identityOf = ({ name, image, compose, taskTemplate }: Inspection): Identity => ({
+  name,
+  image,
+  workload: { ...(compose && { compose }), ...(taskTemplate !== undefined && { taskTemplate }) },
+});

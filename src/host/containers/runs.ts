@@ -8,8 +8,12 @@ export const stableRunMs = 10_000;
 const batchMsMin = 3_000;
 /** The offset that shells and the engine add to a signal number in an exit code. */
 const signalExitBase = 128;
-/** The exit code that Docker gives a container that it finds dead after a power cut. */
-const lostExitCode = 255;
+/** The events of an exit have arrived after this time, in ms. A shutdown that has caused it has ended the agent by then. */
+export const settlingMs = 5_000;
+/** How long before an exit a signal counts as its cause, in ms. It covers a long `stop_grace_period`. */
+export const signalCauseMs = 120_000;
+/** The time within which the engine sends the last events of `docker stop`, `docker rm -f` or `--rm`, in ms. */
+export const correctionMs = 3_000;
 
 /** One moment on both clocks, in ms. */
 export interface Instant {
@@ -32,6 +36,8 @@ export interface RunFacts {
   readonly restarts: number;
   /** Whether Docker restarts it after any exit that was not requested. */
   readonly restartsAlways: boolean;
+  /** Set if Docker restarts it only after a failure, and it has not used up its retries. */
+  readonly restartsOnFailure?: true;
   readonly stopSignal: number;
   /** The status of its HEALTHCHECK. */
   readonly health?: string;
@@ -68,7 +74,7 @@ export function signalOfExit(exitCode: number): number | undefined {
   return signal > 0 && signal <= signalMax ? signal : undefined;
 }
 
-interface ExitFacts extends Partial<Pick<RunFacts, 'wasOutOfMemory' | 'restartsAlways' | 'stopSignal'>> {
+interface ExitFacts extends Partial<RunFacts> {
   readonly exitCode: number;
   /** What the engine was asked to do before the exit. It is undefined if the events are unknown. */
   readonly request?: 'stop' | 'kill' | 'none';
@@ -76,29 +82,15 @@ interface ExitFacts extends Partial<Pick<RunFacts, 'wasOutOfMemory' | 'restartsA
 
 /** Decides why a run has ended. Only the events tell `docker stop`, `docker kill` and the kernel apart, which all leave 137. */
 export function causeOfExit(facts: ExitFacts): ExitCause {
-  const { exitCode, request, wasOutOfMemory, restartsAlways: restarts, stopSignal } = facts;
+  const { exitCode, request, wasOutOfMemory, restartsAlways: restarts, restartsOnFailure, stopSignal } = facts;
   if (request === 'stop') return 'stopped';
   if (request === 'kill') return 'killed';
-  // Docker would have restarted the container after any exit that was not requested.
-  const isHeld = request === undefined && restarts === true;
+  // Docker would have restarted the container if the exit had not been requested.
+  const isHeld = request === undefined && (restarts === true || (restartsOnFailure === true && exitCode !== 0));
   if (exitCode === 0) return isHeld ? 'stopped' : 'finished';
   if (wasOutOfMemory === true) return 'out-of-memory';
   const signal = signalOfExit(exitCode) ?? 0;
   // Ctrl-C in a terminal and `kill` on the host cause no event, but a SIGKILL without one may be from the kernel.
   if (request === 'none') return terminatingSignals.has(signal) && signal !== sigkill ? 'stopped' : 'crashed';
   return isStopSignal(signal, stopSignal) || isHeld ? 'stopped' : 'crashed';
-}
-
-/**
- * Like {@link causeOfExit}, for an exit that the agent has not seen.
- * @param host.wasRunning Whether the container is taken to have run until Docker or the host went down, if they did.
- */
-export function inferEnding(
-  run: RunFacts & { readonly mayComplete?: boolean },
-  host: { readonly wasRunning: boolean; readonly mayHaveRebooted: boolean },
-): Ending {
-  const cause = causeOfExit(run);
-  if (cause !== 'out-of-memory' && host.mayHaveRebooted && (host.wasRunning || run.exitCode === lostExitCode))
-    return 'interrupted';
-  return cause === 'finished' && run.mayComplete === false ? 'stopped' : cause;
 }

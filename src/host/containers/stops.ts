@@ -1,6 +1,6 @@
 /** Marks the events that an orderly stop explains. Checks fail as a matter of course while their container stops. */
 import { marksFailure, type TimelineEvent } from '../../base/model/index.ts';
-import { signalCauseMs } from './ledger.ts';
+import { signalCauseMs } from './runs.ts';
 
 /** A check can notice that a program has ended this long before Docker reports the exit, in ms. */
 const exitDelayMs = 2_000;

@@ -5,7 +5,14 @@
 import { formatGoDurationMs } from '../../../base/codec/index.ts';
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../base/model/index.ts';
-import { FastLoop, type ReportedState, signalOfExit, stableRunMs } from '../../containers/index.ts';
+import {
+  type ReportedState,
+  RunSeries,
+  signalOfExit,
+  stableRunMs,
+  type TrafficLoop,
+  trafficLoopOf,
+} from '../../containers/index.ts';
 import { containerName, isRunning } from '../container/container-facts.ts';
 import type { RegistratorOptions } from '../options/options.ts';
 import { runFactsOf } from '../engine/run-facts.ts';
@@ -57,19 +64,36 @@ const earlyStopRecheckMs = 200;
 
 export class ContainerLifecycle {
   readonly signals = new StopSignals();
-  readonly loop = new FastLoop();
+  readonly #openSeries: () => RunSeries;
+  #series: RunSeries | undefined;
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
 
+  /** @param openSeries Returns the container's series in the agent's ledger. A standalone registrator has no ledger. */
+  constructor(openSeries = (): RunSeries => new RunSeries()) {
+    this.#openSeries = openSeries;
+  }
+
   /** Records an inspect response. Undefined means that the container was removed. */
   observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
-    const state = inspect?.State;
-    const runs = inspect !== undefined && isRunning(inspect);
-    if (inspect !== undefined)
-      this.loop.observe(inspect, runs ? undefined : runFactsOf(inspect), policy, { monotonicMs: nowMs, wallMs });
-    if (runs) this.#endedAtMs = undefined;
-    else if (state?.Running !== true) this.#endedAtMs ??= nowMs;
-    if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
+    const { Running, StartedAt = '', ExitCode = this.#exitCode } = inspect?.State ?? {};
+    const state = inspect !== undefined && isRunning(inspect) ? 'running' : Running ? 'restarting' : 'stopped';
+    if (state === 'running') this.#endedAtMs = undefined;
+    else this.#exitCode = ExitCode;
+    if (state === 'stopped') this.#endedAtMs ??= nowMs;
+    if (inspect === undefined) return;
+    this.#series ??= this.#openSeries().beginInspections(policy.flapCount);
+    this.#series.addSighting(StartedAt, { ...runFactsOf(inspect), state, now: { monotonicMs: nowMs, wallMs } });
+  }
+
+  loop(policy: Policy, isRestarting = false): TrafficLoop {
+    return trafficLoopOf(this.#series?.inspected ?? [], policy, isRestarting);
+  }
+
+  /** Ends the loop for the current run. The earlier starts still count if the container exits again. */
+  confirmRun(): void {
+    const run = this.#series?.inspected.at(-1);
+    if (run !== undefined) run.isConfirmed = true;
   }
 
   /**
@@ -83,10 +107,12 @@ export class ContainerLifecycle {
     wallMs: number,
     serviceLabels?: Readonly<Record<string, string>>,
   ): Verdict {
-    const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
+    const restarting = inspect?.State?.Restarting === true;
+    const { endMs, stableMs, hasCompletedBatch, hasStarted } = this.loop(policy, restarting);
+    const loop = endMs > nowMs ? { note: this.#describeLoop(policy), recheckMs: endMs - nowMs } : undefined;
     if (inspect !== undefined && isRunning(inspect)) {
       if (inspect.State?.Paused === true) return { kind: 'present', note: stateNotePrefixes.paused };
-      const untilStableMs = this.loop.untilStableMs(nowMs);
+      const untilStableMs = stableMs - nowMs;
       if (loop !== undefined && untilStableMs > 0) {
         const end = `when its checks pass or it has run for ${formatGoDurationMs(stableRunMs)}`;
         const note = withClearAdvice(loop.note, end, containerName(inspect));
@@ -105,14 +131,10 @@ export class ContainerLifecycle {
     const status = inspect?.State?.Status;
     if (status === 'created') return { kind: 'absent' };
     if (loop !== undefined && inspect !== undefined) return { kind: 'kept', ...loop };
-    const restarting = inspect?.State?.Restarting === true;
     // A container that waits for a restart is inspected repeatedly. A long wait shows that the container was already in
     // a restart loop before the registrator started.
     const mayBeLooping =
-      restarting &&
-      !this.loop.hasCompletedBatch &&
-      policy.flapCount > 0 &&
-      (inspect.RestartCount ?? 0) >= policy.flapCount;
+      restarting && !hasCompletedBatch && policy.flapCount > 0 && (inspect.RestartCount ?? 0) >= policy.flapCount;
     const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
       case 'always':
@@ -124,6 +146,7 @@ export class ContainerLifecycle {
         if (restarting) return { kind: 'kept', ...recheck };
         return { kind: isFailure(inspect.State?.ExitCode ?? 0) ? 'kept' : 'absent', ...recheck };
       case 'keep-critical': {
+        if (inspect === undefined && !hasStarted) return { kind: 'absent' };
         const remainingMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);
         if (remainingMs <= 0) return { kind: 'absent' };
         return { kind: 'kept', note: this.describeEnd(inspect), recheckMs: remainingMs };
@@ -145,16 +168,12 @@ export class ContainerLifecycle {
   #endedSinceMs(inspect: ContainerInspect | undefined, nowMs: number, wallMs: number): number {
     const finished = Date.parse(inspect?.State?.FinishedAt ?? '');
     // The engine reports year 1 for a container that has never exited.
-    if (finished > 0) return Math.max(0, wallMs - finished);
-    return !this.loop.hasSeenStart && inspect === undefined ? Infinity : nowMs - (this.#endedAtMs ?? nowMs);
+    return finished > 0 ? Math.max(0, wallMs - finished) : nowMs - (this.#endedAtMs ?? nowMs);
   }
 
-  #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
-    const remainingMs = this.loop.remainingMs(policy, isRestarting, nowMs);
-    if (remainingMs <= 0) return undefined;
+  #describeLoop(policy: Policy): string {
     const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
-    const note = `${stateNotePrefixes.restartLoop}: ${policy.flapCount} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
-    return { note, recheckMs: remainingMs };
+    return `${stateNotePrefixes.restartLoop}: ${policy.flapCount} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
   }
 }
 

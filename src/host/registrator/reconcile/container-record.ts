@@ -6,6 +6,7 @@
  * mapped, and `ContainerServices` what it has written. All other code only reads the record.
  */
 import type { ClusterPortGrant } from '../../cluster-ports/index.ts';
+import type { RunSeries } from '../../containers/index.ts';
 import type { ContainerInspect, Random, Timer } from '../../../base/interfaces/index.ts';
 import { Backoff } from '../../../base/lib/index.ts';
 import { type ContainerFacts, isRunning, shortId } from '../container/container-facts.ts';
@@ -89,10 +90,10 @@ export interface ContainerRecord {
   counting: Promise<OpenConnections> | undefined;
 }
 
-export function createRecord(id: string, random: Random): ContainerRecord {
+export function createRecord(id: string, random: Random, openSeries?: () => RunSeries): ContainerRecord {
   return {
     id,
-    lifecycle: new ContainerLifecycle(),
+    lifecycle: new ContainerLifecycle(openSeries),
     backoff: new Backoff(random, retryFirstMs, retryMaxMs),
     addressBackoff: new Backoff(random, retryFirstMs, addressRetryMaxMs),
     worker: undefined,

@@ -1,4 +1,5 @@
 /** Defines the registrator's public interface. `../registrator.ts` implements it. */
+import type { RunSeries } from '../../containers/index.ts';
 import type { HostModel } from '../../host-model/index.ts';
 import type {
   Clock,
@@ -38,6 +39,8 @@ export interface RegistratorDeps {
   readonly portWaits?: PortWaitResources | undefined;
   /** The registrators of the agent's engines that precede this one in the configuration. */
   readonly earlierRegistrators?: readonly Registrator[];
+  /** Returns the ledger's series of a container's runs, by its short ID. */
+  readonly seriesOf?: (id: string) => RunSeries;
   /** Called for each engine event as it arrives. */
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */

@@ -65,7 +65,7 @@ test.each([
   const ledger = new Ledger(0);
   record(ledger, 200, 'die');
   ledger.observe(containers, at(202));
-  expect(ledger.exits(202_000)).toMatchObject([{ cause: 'crashed', hasRestarted: false }]);
+  expect(ledger.exits(202_000).exits).toMatchObject([{ cause: 'crashed', hasRestarted: false }]);
 });
 
 test.each([{ image: 'billing:1' }, { labelledServices: ['billing'] }])(
@@ -83,7 +83,10 @@ test('with 5,000 containers, the oldest one without a service is forgotten', () 
   record(ledger, 1, 'die', 'crashed');
   record(ledger, 1, 'oom');
   for (let number = 0; number < 4_999; number++) ledger.recordServices(`web${number}`, ['web']);
-  expect([ledger.exits(2_000).length, ledger.historyOf(runningSince(0), at(2)).memoryKills]).toEqual([1, undefined]);
+  expect([ledger.exits(2_000).exits.length, ledger.historyOf(runningSince(0), at(2)).memoryKills]).toEqual([
+    1,
+    undefined,
+  ]);
 });
 
 test('the damaged fields of a stored run are skipped', () => {
@@ -98,7 +101,7 @@ test('crashes that a restart has ended do not displace one that lasts from the l
   record(ledger, 1, 'die');
   for (let number = 0; number < 100; number++)
     for (const kind of ['die', 'start'] as const) record(ledger, 2, kind, `web${number}`);
-  expect(ledger.exits(3_000)[0]).toMatchObject({ container: 'a', hasRestarted: false });
+  expect(ledger.exits(3_000).exits[0]).toMatchObject({ container: 'a', hasRestarted: false });
 });
 
 test('the exit that begins a loop is not a repetition, so that the timeline keeps it', () => {

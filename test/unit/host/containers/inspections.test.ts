@@ -34,7 +34,7 @@ test.each<Partial<Inspection>>([{ compose: { project: 'shop', service: 'web' } }
   (workload) => {
     const ledger = afterList();
     ledger.recover({ ...crashed, ...workload }, at(220));
-    expect(ledger.exits(220_000)).toMatchObject([{ cause: 'crashed', services: ['orders'], ...workload }]);
+    expect(ledger.exits(220_000).exits).toMatchObject([{ cause: 'crashed', services: ['orders'], ...workload }]);
   },
 );
 
@@ -57,13 +57,16 @@ test('a missed crash is not reported twice, or if the container runs again at it
 test('a running container without a service does not hide the missed crash of a deployed one', () => {
   const worker = container('running', runOf(1), { id: 'worker', services: [] });
   const deployed = { ...crashed, deployment: { ...runOf(1, 210), mayComplete: false } };
-  expect(new Ledger(0).observe([worker, deployed], at(220))).toMatchObject([{ id: 'a', event: { cause: 'crashed' } }]);
+  const ledger = new Ledger(0);
+  ledger.observe([worker, deployed], at(220));
+  expect([worker, deployed].map((each) => ledger.hasMissedExit(each))).toEqual([false, true]);
+  expect(ledger.recover(deployed, at(220))).toMatchObject([{ id: 'a', event: { cause: 'crashed' } }]);
 });
 
 test('a container that Docker could not start has not crashed', () => {
   const ledger = afterList();
   const notStarted = { ...crashed, startError: 'port is already allocated' };
-  expect([ledger.mayHaveCrashed(crashed), ledger.mayHaveCrashed(notStarted)]).toEqual([true, false]);
+  expect([ledger.hasMissedExit(crashed), ledger.hasMissedExit(notStarted)]).toEqual([true, false]);
 });
 
 test.each([
@@ -73,14 +76,14 @@ test.each([
   const ledger = afterList();
   ledger.recover(crashed, at(220));
   ledger.observe([container(state, runOf(230))], at(240));
-  expect(ledger.exits(240_000)).toMatchObject([{ hasRestarted }]);
+  expect(ledger.exits(240_000).exits).toMatchObject([{ hasRestarted }]);
 });
 
 test('the services of a container are not replaced by those in the file of an earlier process', () => {
   const ledger = afterList();
   ledger.restore({ a: { services: ['old'] } });
   ledger.recover(crashed, at(220));
-  expect(ledger.exits(220_000)).toMatchObject([{ services: ['orders'] }]);
+  expect(ledger.exits(220_000).exits).toMatchObject([{ services: ['orders'] }]);
 });
 
 test.each<[string, Inspection, boolean]>([

@@ -1,5 +1,6 @@
 // Tests what the ledger reports about the exits that happen while the agent is down or disconnected, or before it restarts.
 import { expect, test } from 'vitest';
+import { describeEvent } from '../../../../src/views/event-text.ts';
 import { PlayedHost, type Setup } from './played-host.ts';
 
 const running = 'start, wait 60';
@@ -32,6 +33,27 @@ test.each<[string, history: string, fault: string | undefined, Setup?]>([
     `${running}, agent down, die 1, agent up`,
     undefined,
     { restartsAlways: true },
+  ],
+  [
+    'docker stop with exit code 1 while the agent is down',
+    `${running}, agent down, kill 15, die 1, agent up`,
+    undefined,
+  ],
+  ['the same with its timeout', `${running}, agent down, kill 15, wait 90, kill 9, die 1, agent up`, undefined],
+  ['the same from Podman, which sends no signal', `${running}, agent down, died 1, stop, agent up`, undefined],
+  ['the same, if Docker has lost the events', `${running}, agent down, kill 15, die 1, overflow, agent up`, 'crashed'],
+  [
+    'the same, if Docker restarts it after a failure',
+    `${running}, agent down, kill 15, die 1, overflow, agent up`,
+    undefined,
+    { restartsOnFailure: true },
+  ],
+  ['docker kill while the agent is down', `${running}, agent down, kill 9, die 137, agent up`, 'killed'],
+  ['a missed crash after a reload', `${running}, agent down, kill 1, die 1, agent up`, 'crashed'],
+  [
+    'a missed crash after docker restart',
+    `${running}, agent down, kill 15, die 1, stop, start, die 1, agent up`,
+    'crashed',
   ],
   ['a job that finishes while the agent is down', `${running}, agent down, die 0, agent up`, undefined],
   ['exit code 1 at a shutdown', `${running}, agent down, kill 15, die 1, reboot, agent up`, undefined],
@@ -121,6 +143,77 @@ test.each<[stored: string, exitCode: number, Setup['deployed'], fault: string | 
   },
 );
 
+test('docker stop of a deployed container while the agent is down is a stop, whatever its exit code', async () => {
+  const host = await PlayedHost.play(`${beside}, ${running}, list, agent down, kill 15, die 1, agent up`, {
+    deployed: 'server',
+  });
+  expect(answersOf(host)).toEqual(['stopped', [], []]);
+});
+
+const [always, onFailure] = [{ restartsAlways: true }, { restartsOnFailure: true } as const];
+
+test.each<[string, steps: string, Setup, exits: string[]]>([
+  ['a crash', 'agent down, crash 3, start, agent up', always, ['crashed, with exit code 3']],
+  [
+    'a lack of memory',
+    'agent down, oom, crash 137, start, agent up',
+    always,
+    ['ran out of memory, with exit code 137'],
+  ],
+  [
+    'a crash long after a lack of memory',
+    'agent down, oom, crash 137, start, crash 3, start, agent up',
+    always,
+    ['crashed, with exit code 3'],
+  ],
+  ['a batch', 'agent down, crash 0, start, agent up', always, []],
+  [
+    'an exit whose event is lost',
+    'agent down, crash 3, start, overflow, agent up',
+    always,
+    ['exited, with an unknown exit code'],
+  ],
+  [
+    'a crash whose event is lost',
+    'agent down, crash 3, start, overflow, agent up',
+    onFailure,
+    ['crashed, with an unknown exit code'],
+  ],
+  ['a crash of a worker', 'agent down, crash 3, start, agent up', { ...always, services: [] }, []],
+  ['a crash that the agent has seen', 'crash 3, start, wait 6', always, ['crashed, with exit code 3']],
+  [
+    'a crash whose event is replayed late',
+    'disconnect, crash 3, start, wait 5, overflow, list, replay',
+    always,
+    ['crashed, with exit code 3'],
+  ],
+  [
+    'two crashes',
+    'agent down, crash 3, start, agent up, crash 4, start',
+    always,
+    ['crashed, with exit code 3', 'crashed, with exit code 4'],
+  ],
+])('the timeline marks %s before a restart by Docker', async (_, steps, setup, exits) => {
+  const { events } = await PlayedHost.play(`${running}, ${steps}, list, list`, setup);
+  expect(events.filter(({ kind }) => kind === 'ended').map(describeEvent)).toEqual(exits);
+});
+
+test('a missed crash that Docker has restarted has its true times, and is listed for an hour after the restart', async () => {
+  const host = await PlayedHost.play(`${running}, agent down`, always);
+  const at = host.clock.wallMs();
+  await host.play('crash 3, start, wait 3000, agent up');
+  expect(host.events).toMatchObject([
+    { kind: 'ended', at, isRecovered: true },
+    { kind: 'started', at: at + 10, isRecovered: true },
+  ]);
+  expect([host.verdict, host.exits]).toMatchObject([{ state: 'running' }, [{ at, exitCode: 3, hasRestarted: true }]]);
+  expect((await host.play('wait 601')).exits).toEqual([]);
+});
+
+test('a restart before the installation of the agent has no mark', async () => {
+  expect((await PlayedHost.play('agent down, start, crash 3, start, wait 60, agent up', always)).events).toEqual([]);
+});
+
 test('the file has the fields that 0.10.0 reads after a rollback', async () => {
   const host = await PlayedHost.play('start, list, wait 60, kill 15, die 1, stop, wait 5, list', {
     deployed: 'server',
@@ -138,7 +231,7 @@ test('a missed crash has its true time, its services and one inspection', async 
 });
 
 test('the replayed events of docker stop correct a crash that an inspection has reported', async () => {
-  const host = await PlayedHost.play(`${running}, disconnect, kill 15, die 1, stop, wait 5, list, replay`);
+  const host = await PlayedHost.play(`${running}, disconnect, kill 15, die 1, stop, wait 5, overflow, list, replay`);
   expect(answersOf(host)).toEqual([undefined, ['stopped'], ['stopped']]);
 });
 

@@ -4,7 +4,7 @@
  *   `crash 3` is an exit after which Docker waits for a restart.
  * - `wait SECONDS`, and `as NAME`, which selects the container for the following steps.
  * - `agent down`, `agent up`, `disconnect`, `connect` and `replay`, which delivers the events of the disconnected time.
- * - `reboot`, at which Docker creates its default network.
+ * - `reboot`, at which Docker creates its default network, and `overflow`. After either, Docker has no past events.
  * - `list`, which shows all containers to the ledger.
  */
 import type { ContainerRecorder } from '../../../../src/agent/deployed/container-recorder.ts';
@@ -24,6 +24,7 @@ export interface Setup {
   /** The further labels of each container, by its name. */
   readonly labelsOf?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly restartsAlways?: boolean;
+  readonly restartsOnFailure?: true;
   readonly deployed?: 'server' | 'job';
   readonly isIgnored?: boolean;
   /** The content of the ledger's file, in which `ID` and `START` stand for those of the first container. */
@@ -52,6 +53,7 @@ export class PlayedHost {
   #selected = 'a';
   #engineStart = '';
   #held: EngineEvent[] | undefined;
+  #past: EngineEvent[] = [];
 
   static async play(history: string, setup: Setup = {}): Promise<PlayedHost> {
     const host = new PlayedHost(setup);
@@ -99,6 +101,8 @@ export class PlayedHost {
   }
 
   async #step(action: string, value = ''): Promise<void> {
+    if (action === 'reboot' || action === 'overflow') this.#past = [];
+    if (action === 'overflow') return;
     if (action === 'wait') await this.clock.advance(Number(value) * 1000);
     else if (action === 'as') this.#selected = value;
     else if (action === 'reboot') this.#engineStart = new Date(this.clock.wallMs()).toISOString();
@@ -134,7 +138,13 @@ export class PlayedHost {
     this.recorder = createRecorder(this.clock, {
       files: this.files,
       registrators: () => [registrator],
-      engines: [{ inspectNetwork: async () => ({ Created: this.#engineStart }) }],
+      engines: [
+        {
+          inspectNetwork: async () => ({ Created: this.#engineStart }),
+          pastEvents: async (id, { sinceMs, untilMs }) =>
+            this.#past.filter(({ Actor, time }) => Actor.ID === id && sinceMs <= time * 1000 && time * 1000 <= untilMs),
+        },
+      ],
       services: () => [...this.#registered].flatMap((id) => services.map((Service) => ({ Service, Meta: meta(id) }))),
       onChange: (change) => timeline.recordLedgerChange(change),
     });
@@ -161,6 +171,7 @@ export class PlayedHost {
         ...{ createdMs: nowMs, startedMs: nowMs, exitedMs: 0, exitCode: 0, wasOutOfMemory: false, restarts: 0 },
         // nginx has the stop signal SIGQUIT.
         ...{ restartsAlways: this.#setup.restartsAlways ?? false, stopSignal: 3 },
+        ...(this.#setup.restartsOnFailure && { restartsOnFailure: true }),
       },
     }));
     const { id, name, state, run } = container;
@@ -179,7 +190,14 @@ export class PlayedHost {
     const attribute = { kill: 'signal', died: 'containerExitCode' }[action] ?? 'exitCode';
     const Attributes = { ...this.#labelsOf(name), name, image: 'orders:2', [attribute]: value };
     const Action = action === 'crash' ? 'die' : action;
-    const event = { Type: 'container', Action, Actor: { ID: id, Attributes }, time: 0, timeNano: `${nowMs}000000` };
+    const event = {
+      Type: 'container',
+      Action,
+      Actor: { ID: id, Attributes },
+      time: nowMs / 1000,
+      timeNano: `${nowMs}000000`,
+    };
+    this.#past.push(event);
     if (this.#held !== undefined) return void this.#held.push(event);
     if (action === 'start' || isExit) this.#registered.add(id);
     this.recorder.record(event);

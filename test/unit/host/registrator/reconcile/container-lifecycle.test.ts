@@ -1,6 +1,7 @@
 // The rules for the services of a container that has exited or keeps restarting.
 import { expect, test } from 'vitest';
 import type { ContainerInspect } from '../../../../../src/base/interfaces/index.ts';
+import { RunSeries } from '../../../../../src/host/containers/index.ts';
 import { ContainerLifecycle, type Verdict } from '../../../../../src/host/registrator/reconcile/container-lifecycle.ts';
 import { optionsOf } from '../../../../helpers/components/registrator.ts';
 
@@ -209,4 +210,30 @@ test('a container that is removed in a restart loop is no longer described as lo
 
 test('keep-critical counts from the removal of a container that was waiting for its restart', () => {
   expect(verdictAfter([0, restarting(0, 1)], [20, undefined])).toMatchObject({ recheckMs: 30_000 });
+});
+
+test('a batch job that waits for its restart is neither in a loop nor inspected again', () => {
+  const State = { Status: 'restarting', Running: true, Restarting: true, StartedAt: timeOf(2), FinishedAt: timeOf(7) };
+  const batch = inspectWith({ ...State, ExitCode: 0 }, 9);
+  const args = [batch, optionsOf({ flapCount: 3 }), 20_000, epochMs + 20_000] as const;
+  const lifecycle = new ContainerLifecycle();
+  lifecycle.observe(...args);
+  expect(lifecycle.decide(...args)).toEqual({ kind: 'absent' });
+});
+
+test('keep-critical keeps the services of an exited container whose exit time is unknown', () => {
+  const ended = inspectWith({ Status: 'exited', Running: false, ExitCode: 1 });
+  expect(verdictAfter([0, ended], [10, ended])).toMatchObject({ kind: 'kept', recheckMs: 20_000 });
+});
+
+test("a new lifecycle continues the ledger's series, but does not count the starts that an earlier one has seen", () => {
+  const [series, policy] = [new RunSeries(), optionsOf({ flapCount: 3, flapWindowMs: 60_000 })];
+  const verdictOfNew = (...seconds: number[]): Verdict => {
+    const lifecycle = new ContainerLifecycle(() => series);
+    for (const at of seconds) lifecycle.observe(running(at, at), policy, at * 1000, epochMs + at * 1000);
+    return lifecycle.decide(running(3, 3), policy, 3_000, epochMs + 3_000);
+  };
+  expect(verdictOfNew(0, 1, 2)).toMatchObject({ inferred: 'restart loop' });
+  expect(series.inspected).toHaveLength(3);
+  expect(verdictOfNew(3)).toEqual({ kind: 'present' });
 });

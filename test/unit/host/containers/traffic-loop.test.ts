@@ -1,7 +1,6 @@
 // Tests for how long the inspections of a container take it out of traffic.
 import { expect, test } from 'vitest';
-import type { ContainerInspect } from '../../../../src/base/interfaces/index.ts';
-import { FastLoop, type RunFacts } from '../../../../src/host/containers/index.ts';
+import { RunSeries, trafficLoopOf } from '../../../../src/host/containers/index.ts';
 
 const threshold = { flapCount: 3, flapWindowMs: 60_000 };
 
@@ -14,18 +13,20 @@ interface Sighting {
   readonly exitCode?: number;
 }
 
-function loopAfter(sightings: readonly Sighting[]): FastLoop {
-  const loop = new FastLoop();
+function seriesOf(sightings: readonly Sighting[]): RunSeries {
+  const series = new RunSeries().beginInspections(threshold.flapCount);
   for (const { at, restarts, started = at, exited = at, exitCode } of sightings) {
-    const [startedMs, exitedMs] = [started * 1000, exited * 1000];
-    const [StartedAt, FinishedAt] = [startedMs, exitedMs].map((ms) => new Date(ms).toISOString());
-    const State = { Running: true, Restarting: exitCode !== undefined, StartedAt, FinishedAt };
-    const ended = exitCode === undefined ? undefined : ({ exitCode, startedMs, exitedMs } as RunFacts);
-    const now = { monotonicMs: at * 1000, wallMs: at * 1000 };
-    loop.observe({ State, RestartCount: restarts } as ContainerInspect, ended, threshold, now);
+    series.addSighting(String(started), {
+      ...{ createdMs: 0, startedMs: started * 1000, exitedMs: exited * 1000, exitCode: exitCode ?? 0, restarts },
+      ...{ wasOutOfMemory: false, restartsAlways: true, stopSignal: 15 },
+      state: exitCode === undefined ? 'running' : 'restarting',
+      now: { monotonicMs: at * 1000, wallMs: at * 1000 },
+    });
   }
-  return loop;
+  return series;
 }
+
+const loopOf = ({ inspected }: RunSeries, isRestarting = false) => trafficLoopOf(inspected, threshold, isRestarting);
 
 const starts = (...times: number[]): Sighting[] => times.map((at, restarts) => ({ at, restarts }));
 const batch = { at: 7, restarts: 3, started: 2, exitCode: 0 };
@@ -70,20 +71,20 @@ test.each<[string, Sighting[], remainingSeconds: number]>([
   ],
 ])('after %s', (_, sightings, remainingSeconds) => {
   const { at, exitCode } = sightings.at(-1)!;
-  expect(loopAfter(sightings).remainingMs(threshold, exitCode !== undefined, at * 1000)).toBe(remainingSeconds * 1000);
+  const { endMs } = loopOf(seriesOf(sightings), exitCode !== undefined);
+  expect(Math.max(0, endMs - at * 1000)).toBe(remainingSeconds * 1000);
 });
 
 test('a run is stable at once only if its checks pass, or the one run before it was long', () => {
-  const loop = loopAfter([
+  const series = seriesOf([
     { at: 0, restarts: 0 },
     { at: 20, restarts: 2 },
   ]);
-  expect(loop.untilStableMs(21_000)).toBe(9_000);
-  loop.markRunStable();
-  expect(loop.untilStableMs(21_000)).toBe(0);
+  expect(loopOf(series).stableMs).toBe(30_000);
+  series.inspected.at(-1)!.isConfirmed = true;
+  expect(loopOf(series).stableMs).toBe(-Infinity);
 });
 
 test('the starts are remembered until the last one has left the window', () => {
-  const loop = loopAfter(starts(0, 30));
-  expect([loop.hasExpired(threshold, 89_999), loop.hasExpired(threshold, 90_000)]).toEqual([false, true]);
+  expect(loopOf(seriesOf(starts(0, 30))).expiryMs).toBe(90_000);
 });
