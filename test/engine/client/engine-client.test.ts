@@ -82,6 +82,26 @@ describe.skipIf(skipped !== undefined)('with a real engine', () => {
     expect(await read(1)).toHaveLength(1);
   });
 
+  test('the client reads the past events of one container in a period', { tags: 'release' }, async () => {
+    const script = 'trap "exit 1" TERM; echo ready; sleep 1000 & wait';
+    const id = await docker.run('acme/plain', 'sh', '-c', script);
+    const { signal } = new AbortController();
+    await waitUntil('the trap', async () => (await real.engine.logs(id, 1, signal)).lines.length === 1);
+    const sinceMs = Date.now();
+    await docker.run('acme/plain', 'true');
+    await docker.docker('stop', id);
+    await docker.docker('wait', id);
+    await waitUntil('the events of the stop', async () => {
+      const events = await real.engine.pastEvents(id.slice(0, 12), { sinceMs, untilMs: Date.now() }, signal);
+      return (
+        events
+          .map(({ Action }) => Action)
+          .sort()
+          .join() === 'die,kill,stop'
+      );
+    });
+  });
+
   test('the client delivers filtered events in order and replays them from an exact time', async () => {
     const subscription = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
     await subscription.open;
