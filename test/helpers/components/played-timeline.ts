@@ -49,7 +49,7 @@ export async function playTimeline(steps: string, { initial = 'passing', discard
     else if (action === 'gone') state.removeService('web');
     else if (action === 'reload') record('stopping', { isReload: true });
     else if (action === 'ended') record(action, { cause: name as ExitCause });
-    else if (action === 'corrected') timeline.recordLedgerChange({ id, cause: name as ExitCause });
+    else if (action === 'corrected') timeline.recordLedgerChange({ id, correction: { cause: name as ExitCause } });
     else if (action !== 'register') record(action as TimelineEvent['kind']);
     else {
       state.setService({ ...owner, service });
