@@ -1,8 +1,8 @@
 /** Decides whether a service as a whole is available. The web UI, `top` and `ps` all show this result. */
 import { nameSubject } from '../base/interfaces/index.ts';
-import { type AgentProblem, type CheckServiceNode, mayBelongTo, type VirtualAddress } from '../base/model/index.ts';
+import { type AgentProblem, mayBelongTo, type VirtualAddress } from '../base/model/index.ts';
 import { isHealthy, type State } from './health-states.ts';
-import { healthOf, unusedLabel } from './instance-health.ts';
+import { type DisplayedHealth, unusedLabel } from './instance-health.ts';
 
 /** The name of each state of a service, with problems first. */
 export const availabilityNames = {
@@ -50,18 +50,24 @@ export function availabilityOf(counts: InstanceCounts): Availability {
   return { state, label: availabilityNames[state], detail };
 }
 
-/** @param instances All instances of one service. */
-export function availabilityOfInstances(instances: readonly CheckServiceNode[]): Availability {
-  const healths = instances.map(({ Checks, Service }) => healthOf(Checks, Service.ID));
-  const of = (wanted: State): number => healths.filter(({ state }) => state === wanted).length;
-  return availabilityOf({
+export function countHealth(
+  healths: readonly Pick<DisplayedHealth, 'state' | 'isUnused'>[],
+): Record<State | 'all' | 'unused', number> {
+  const counts = {
     all: healths.length,
-    critical: of('critical'),
-    warning: of('warning'),
-    stopping: of('stopping'),
-    unchecked: of('unchecked'),
-    unused: healths.filter(({ isUnused }) => isUnused).length,
-  });
+    critical: 0,
+    warning: 0,
+    stopping: 0,
+    unchecked: 0,
+    passing: 0,
+    none: 0,
+    unused: 0,
+  };
+  for (const { state, isUnused } of healths) {
+    counts[state]++;
+    if (isUnused) counts.unused++;
+  }
+  return counts;
 }
 
 /** Returns the services to which calls from the agent's host fail, as its problems report. */

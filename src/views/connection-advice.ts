@@ -12,22 +12,22 @@ interface ConnectionAdvice {
 
 /** Returns undefined if the service has no port, or no name that DNS can resolve. */
 export function connectionAdvice(
-  { service, own, meta, container }: HostRow,
+  { service, meta, container }: HostRow,
   target: Pick<QueryTarget, 'domain' | 'datacenter'>,
 ): ConnectionAdvice | undefined {
-  const name = service?.name ?? own?.Service ?? '';
-  if ((service?.port ?? own?.Port ?? 0) === 0) return undefined;
-  const { port, protocol } = parseContainerPort(service?.containerPort ?? '');
+  if (!service?.port) return undefined;
+  const { name } = service;
+  const { port, protocol } = parseContainerPort(service.containerPort);
   if (protocol !== 'tcp') {
     if (virtualNameOf(name, target) === undefined) return undefined;
     const host = [name, 'service', target.datacenter, target.domain].filter(Boolean).join('.');
-    const destination = `${host}:${service!.port}`;
+    const destination = `${host}:${service.port}`;
     return {
       destination,
       sentences: [`Send ${protocol.toUpperCase()} to ${destination}. Virtual addresses carry only TCP.`],
     };
   }
-  const { baseName, shortName, project, privateTo } = readServiceMeta(meta);
+  const { baseName, shortName, project, privateTo } = readServiceMeta(container && meta);
   const virtualName = virtualNameOf(baseName ?? name, target);
   if (shortName !== undefined) {
     const destination = `${shortName}:${port}`;

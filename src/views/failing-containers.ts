@@ -17,13 +17,10 @@ export interface FailingContainer extends ContainerFailure {
 
 export function failingContainers(
   report: Pick<ReceivedHostReport, 'node' | 'containers' | 'exits' | 'deployed'>,
-  { nowMs, hasSuccessor }: { readonly nowMs: number; readonly hasSuccessor?: HasSuccessor | undefined },
+  nowMs: number,
+  hasSuccessor?: HasSuccessor,
 ): readonly FailingContainer[] {
-  return failuresIn(report, nowMs, hasSuccessor).map((failure) => ({
-    ...failure,
-    node: report.node,
-    label: labelOf(failure),
-  }));
+  return failuresIn(report, nowMs, hasSuccessor).map((it) => ({ ...it, node: report.node, label: labelOf(it) }));
 }
 
 function labelOf({ condition }: ContainerFailure): string {
@@ -37,9 +34,7 @@ export function failingContainersIn(
   nowMs: number,
 ): readonly FailingContainer[] {
   const hasSuccessor = successorsIn(reports);
-  return reports.flatMap((report) =>
-    report.status === 'alive' ? failingContainers(report, { nowMs, hasSuccessor }) : [],
-  );
+  return reports.flatMap((report) => (report.status === 'alive' ? failingContainers(report, nowMs, hasSuccessor) : []));
 }
 
 /** Returns a clause such as `2 containers are failing`. */

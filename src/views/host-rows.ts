@@ -4,20 +4,20 @@
  * come first, then the newest rows. The functions are pure.
  */
 import {
-  type ContainerExit,
   type DeployedContainer,
   type DetailedCheck,
   type HasSuccessor,
   type HealthCheck,
   type HostReport,
+  lastServiceChanges,
   type NodeInfo,
-  type NodeService,
   type ReportedService,
-  type ServiceChange,
   type Skipped,
+  type TimelineEvent,
   withOwnResult,
 } from '../base/model/index.ts';
 import type { ContainerExplanation } from '../host/registrator/index.ts';
+import type { RegistratorView } from '../http/index.ts';
 import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
 import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
@@ -30,18 +30,17 @@ import { type DisplayedHealth, healthOf, passesChecks, shownStateOf, stateSinceM
 export interface HostRow {
   /** Identifies the row in URLs, by container and port or by service ID. */
   readonly key: string;
+  /** It is undefined for a service that was registered through the API or a configuration file. */
   readonly container?: ContainerExplanation;
   /** Whether this is the first row of its container. */
   readonly isFirst: boolean;
   /** The port, such as `80`, or "" if there is none. */
   readonly port: string;
   readonly service?: ReportedService;
-  /** The metadata of the container's service. */
+  /** The metadata of the service. */
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** Set if the agent lacks the container's service, because a check's timeout or an API client has removed it. */
   readonly isDeregistered?: true;
-  /** The service, if it was registered through the API or a configuration file. */
-  readonly own?: NodeService;
   readonly skipped?: Skipped;
   /** The container's warnings, such as a label that was not applied. Only its first row has them. */
   readonly warnings: readonly string[];
@@ -67,12 +66,7 @@ export interface HostView {
   /** All containers, with or without a row. */
   readonly containers: readonly ContainerExplanation[];
   /** The containers that are intentionally not registered. */
-  readonly excluded: readonly {
-    readonly name: string;
-    readonly reason: string;
-    readonly hint: string;
-    readonly warnings?: readonly string[];
-  }[];
+  readonly excluded: readonly ContainerExplanation[];
   /** The deployed containers that have no row, such as workers. */
   readonly deployed: readonly DeployedContainer[];
   readonly failing: readonly FailingContainer[];
@@ -80,9 +74,30 @@ export interface HostView {
   readonly hasFindings: boolean;
   /** The other containers that are not running. */
   readonly stopped: readonly ContainerExplanation[];
-  /** The names of the services that each container had at its last exit, by its ID. */
-  readonly formerServices: ReadonlyMap<string, readonly string[]>;
+  readonly report: ContainerReport;
 }
+
+/** The part of a host's report that its rows need. This host's own agent explains its containers in more detail. */
+export type ContainerReport = Pick<HostReport, 'exits' | 'deployed' | 'changes' | 'checks'> & {
+  readonly containers: readonly ContainerExplanation[];
+};
+
+export function localReportOf(
+  registrator: RegistratorView | undefined,
+  events: readonly TimelineEvent[],
+): Required<ContainerReport> {
+  const { engines = [], exits = [], deployed = [], checks = [] } = registrator ?? {};
+  return {
+    containers: engines.flatMap(({ containers }) => containers),
+    exits,
+    deployed,
+    checks,
+    changes: lastServiceChanges(events),
+  };
+}
+
+export const serviceIdOf = ({ service }: HostRow): string => service?.id ?? '';
+export const serviceNameOf = ({ service }: HostRow): string => service?.name ?? '';
 
 /** Indexes checks by service ID, because a host may have thousands. Downgraded checks get their own results. */
 export function checksByService(checks: readonly HealthCheck[]): (serviceId: string) => readonly HealthCheck[] {
@@ -110,169 +125,148 @@ const notRegistered = {
   state: 'none',
 } as const;
 
-/** What decides whether a container that has exited still counts as failing. */
-export interface HostHistory {
-  readonly exits: readonly ContainerExit[];
+/** Builds a row of a container without its service. Only the first row has the container's warnings. */
+function containerRow(usedKeys: Set<string>, container: ContainerExplanation, port = '', isFirst = true): HostRow {
+  const { name, startedAt, warnings = [] } = container;
+  const since = Date.parse(startedAt) || undefined;
+  return {
+    key: takeKey(usedKeys, name, port),
+    container,
+    isFirst,
+    port,
+    warnings: isFirst ? warnings : [],
+    since,
+    ...notRegistered,
+  };
+}
+
+/** Stands for a container that a report has only in `deployed` or `exits`. */
+export function unlistedContainer({
+  id,
+  name,
+  image = '',
+  state = 'unknown',
+}: Pick<DeployedContainer, 'id' | 'name'> & Partial<DeployedContainer>): ContainerExplanation {
+  return { id, name, image, state, startedAt: '', services: [], skipped: [], notes: [] };
+}
+
+type NodeRecords = Pick<NodeInfo, 'Address' | 'Services' | 'Checks'>;
+
+interface ViewOptions {
   readonly nowMs: number;
   /** It can know the replacements on other hosts. */
   readonly hasSuccessor?: HasSuccessor | undefined;
 }
 
-export function hostView(input: {
-  readonly history: HostHistory;
-  readonly containers: readonly ContainerExplanation[];
-  readonly deployed?: readonly DeployedContainer[] | undefined;
-  readonly services: readonly NodeService[];
-  readonly checks: readonly HealthCheck[];
-  readonly changes: readonly ServiceChange[];
-  /** The node's address, which is shown for services without their own address. It is "" while it is unknown. */
-  readonly nodeAddress?: string;
-}): HostView {
-  const { containers, services, changes, nodeAddress = '' } = input;
-  const checksOf = checksByService(input.checks);
+/** @param node Its address is shown for services without their own. It is "" while it is unknown. */
+export function hostView(node: NodeRecords, report: ContainerReport, { nowMs, hasSuccessor }: ViewOptions): HostView {
+  const { containers, deployed: records = [] } = report;
+  const grouped = groupedRows(node, report, nowMs);
+  // Containers are sorted by the worst state among their rows, then newest first. The rows of a container stay together.
+  const rows = grouped
+    .map((own) => ({ own, worst: worstOf(own.map(severityOf)), startedMs: startOf(own[0]!) }))
+    .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs)
+    .flatMap(({ own }) => own);
+
+  const withRow = new Set(rows.map(({ container }) => container?.id));
+  const listed = new Set(containers.map(({ id }) => id));
+  // A full report can have a worker only in `deployed`.
+  const deployed = records.filter(({ id, registeredAs }) =>
+    listed.has(id) ? !withRow.has(id) : registeredAs.length === 0,
+  );
+  const workers = new Set(deployed.map(({ id }) => id));
+  const others = containers.filter(
+    ({ id, warnings = [] }) => !withRow.has(id) && (!workers.has(id) || warnings.length > 0),
+  );
+  const excluded = others.filter(({ startedAt }) => startedAt !== '');
+  const stopped = others
+    .filter(({ startedAt }) => startedAt === '')
+    .sort((a, b) => Number(!exitCodeOf(a)) - Number(!exitCodeOf(b)));
+
+  const failing = failingContainers({ ...report, node: '' }, nowMs, hasSuccessor);
+  const hasFindings = hostFindings({ ...report, node: '' }, nowMs, hasSuccessor).length > 0;
+  return { rows, containers, excluded, deployed, failing, hasFindings, stopped, report };
+}
+
+const startOf = ({ container, since }: HostRow): number => (container ? Date.parse(container.startedAt) : since) || 0;
+
+/** Returns the rows of each container that has one, and then the row of each service without a container. */
+function groupedRows(node: NodeRecords, report: ContainerReport, nowMs: number): readonly (readonly HostRow[])[] {
+  const services = node.Services ?? [];
+  const checksOf = checksByService(withCheckDetails(node.Checks ?? [], report.checks));
   const nodeChecks = checksOf('').filter(({ Status }) => Status !== 'passing');
-  const changeOf = new Map(changes.map((change) => [change.serviceId, change]));
-  const healthFields = (
-    serviceId: string,
-    startedMs?: number,
-  ): Pick<HostRow, 'checks' | 'nodeChecks' | 'health' | 'state' | 'since' | 'unverified'> => {
-    const checks = checksOf(serviceId);
-    const health = healthOf([...checks, ...checksOf('')], serviceId);
-    const since = stateSinceMs([...checks, ...checksOf('')], changeOf.get(serviceId), startedMs);
-    const sinceMs = unverifiedSinceMs(checks);
-    const unverified = sinceMs !== undefined && { unverified: describeUnverified(sinceMs, input.history.nowMs) };
-    return { checks, nodeChecks, health, state: health.state, since, ...unverified };
-  };
+  const changeOf = new Map(report.changes.map((change) => [change.serviceId, change]));
   const metaOf = new Map(services.map(({ ID, Meta }) => [ID, Meta ?? undefined]));
-  const rows: HostRow[] = [];
-  const excluded: HostView['excluded'][number][] = [];
-  const stopped: ContainerExplanation[] = [];
-  const deployedOf = new Map(input.deployed?.map((each) => [each.id, each]));
-  const deployed: DeployedContainer[] = [];
-  const known = new Set<string>();
+  const serviceFields = (service: ReportedService, startedMs?: number) => {
+    const { id } = service;
+    const checks = checksOf(id);
+    const health = healthOf([...checks, ...checksOf('')], id);
+    const since = stateSinceMs([...checks, ...checksOf('')], changeOf.get(id), startedMs);
+    const sinceMs = unverifiedSinceMs(checks);
+    const unverified = sinceMs !== undefined && { unverified: describeUnverified(sinceMs, nowMs) };
+    const record = metaOf.has(id) ? { meta: metaOf.get(id) } : { isDeregistered: true as const };
+    return { service, checks, nodeChecks, health, state: health.state, since, ...record, ...unverified };
+  };
+
   const usedKeys = new Set<string>();
   // Removed containers come last, so that a replacement with the same name gets that name as its key.
-  const ordered = [...containers].sort((a, b) => Number(a.state === 'removed') - Number(b.state === 'removed'));
-  const byContainer = ordered.map((container) => {
+  const ordered = report.containers.toSorted((a, b) => Number(a.state === 'removed') - Number(b.state === 'removed'));
+  const ofContainers = ordered.map((container) => {
     const own: HostRow[] = [];
-    const { warnings = [] } = container;
-    const startedMs = Date.parse(container.startedAt) || undefined;
+    const rowOf = (port: string): HostRow => containerRow(usedKeys, container, port, own.length === 0);
     for (const service of container.services) {
-      known.add(service.id);
-      const port = portText(service.containerPort);
-      own.push({
-        key: takeKey(usedKeys, container.name, port),
-        container,
-        isFirst: own.length === 0,
-        port,
-        service,
-        meta: metaOf.get(service.id),
-        ...(!metaOf.has(service.id) && { isDeregistered: true }),
-        warnings: own.length === 0 ? warnings : [],
-        ...healthFields(service.id, startedMs),
-      });
+      const row = rowOf(portText(service.containerPort));
+      own.push({ ...row, ...serviceFields(service, row.since) });
     }
-    const unregistered = container.skipped.filter((each) => !each.meant);
-    for (const skipped of unregistered) {
-      const port = skipped.port.replace(/\/tcp$/, '');
-      own.push({
-        key: takeKey(usedKeys, container.name, port),
-        container,
-        isFirst: own.length === 0,
-        port,
-        skipped,
-        warnings: own.length === 0 ? warnings : [],
-        ...notRegistered,
-        since: startedMs,
-      });
-    }
-    const worker = own.length === 0 ? deployedOf.get(container.id) : undefined;
-    if (worker !== undefined) deployed.push(worker);
-    if (own.length === 0 && (worker === undefined || warnings.length > 0)) {
-      const { reason = '', hint = '' } = container.skipped[0] ?? {};
-      if (container.startedAt === '') stopped.push(container);
-      else excluded.push({ name: container.name, reason, hint, ...(warnings.length > 0 && { warnings }) });
-    }
-    return { own, startedMs: startedMs ?? 0 };
+    for (const skipped of container.skipped)
+      if (!skipped.meant) own.push({ ...rowOf(skipped.port.replace(/\/tcp$/, '')), skipped });
+    return own;
   });
-  // A full report can have a worker only in `deployed`.
-  const listed = new Set(containers.map(({ id }) => id));
-  deployed.push(
-    ...(input.deployed ?? []).filter(({ id, registeredAs }) => !listed.has(id) && registeredAs.length === 0),
-  );
-  const withoutContainer = services
+  const known = new Set(ofContainers.flat().map(serviceIdOf));
+  const others = services
     .filter(({ ID, Kind }) => !known.has(ID) && !Kind)
-    .map((service): { own: HostRow[]; startedMs: number } => {
-      const own = { ...service, Address: service.Address || nodeAddress };
-      const fields = healthFields(own.ID);
-      const port = portText(String(own.Port));
-      return {
-        own: [{ key: `=${own.ID}`, isFirst: true, port, own, warnings: [], ...fields }],
-        startedMs: fields.since ?? 0,
+    .map(({ ID: id, Service: name, Address, Port: port, Tags }): readonly HostRow[] => {
+      const service = {
+        id,
+        name,
+        address: Address || node.Address,
+        port,
+        tags: Tags ?? [],
+        containerPort: '',
+        decisions: [],
       };
+      return [{ key: `=${id}`, isFirst: true, port: portText(String(port)), warnings: [], ...serviceFields(service) }];
     });
-  const groups = [...byContainer, ...withoutContainer].filter(({ own }) => own.length > 0);
-  // Containers are sorted by the worst state among their rows, then newest first. The rows of a container stay
-  // together.
-  const sorted = groups
-    .map((group) => ({ ...group, worst: worstOf(group.own.map(severityOf)) }))
-    .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
-  for (const { own } of sorted) rows.push(...own);
-  const { exits, nowMs, hasSuccessor } = input.history;
-  const report = { node: '', containers, exits, deployed: input.deployed ?? [] };
-  const failing = failingContainers(report, { nowMs, hasSuccessor });
-  const formerServices = new Map(exits.map(({ id, services: names }) => [id, names]));
-  const hasFindings = hostFindings(report, nowMs, hasSuccessor).length > 0;
-  stopped.sort((a, b) => Number(!exitCodeOf(a)) - Number(!exitCodeOf(b)));
-  return { rows, containers, excluded, deployed, failing, hasFindings, stopped, formerServices };
+  return [...ofContainers.filter(({ length }) => length > 0), ...others];
 }
 
 /** Returns the names under which a user may look for a container that has no service now. */
-export const absentServicesOf = (
-  view: HostView,
+export function absentServicesOf(
+  { report }: HostView,
   { id, requestedNames = [] }: ContainerExplanation,
-): readonly string[] => [...new Set([...(view.formerServices.get(id) ?? []), ...requestedNames])];
+): readonly string[] {
+  return [...new Set([...(report.exits.find((exit) => exit.id === id)?.services ?? []), ...requestedNames])];
+}
 
 /** Adds a row for each container that has none, but fails or has a warning. It is for the lists that select a row. */
 export function selectableRows(view: HostView): readonly HostRow[] {
   const { rows, containers, failing } = view;
   const withRow = new Set(rows.map(({ container }) => container?.id));
   const usedKeys = new Set(rows.map(({ key }) => key));
+  const rowOf = (container: ContainerExplanation): HostRow => {
+    withRow.add(container.id);
+    return { ...containerRow(usedKeys, container), absentServices: absentServicesOf(view, container) };
+  };
   const added = failing
     .filter(({ id }) => !withRow.has(id))
     .map((failure): HostRow => {
-      const { id, name, label } = failure;
-      const unlisted = { id, name, image: '', state: 'unknown', startedAt: '', services: [], skipped: [], notes: [] };
-      const container = containers.find((each) => each.id === id) ?? unlisted;
-      return {
-        key: takeKey(usedKeys, name, ''),
-        container,
-        isFirst: true,
-        port: '',
-        failure,
-        absentServices: absentServicesOf(view, container),
-        warnings: [],
-        checks: [],
-        nodeChecks: [],
-        health: { state: 'critical', label: 'failing', line: capitalize(label) },
-        state: 'critical',
-        since: undefined,
-      };
+      const row = rowOf(containers.find(({ id }) => id === failure.id) ?? unlistedContainer(failure));
+      const health = { state: 'critical', label: 'failing', line: capitalize(failure.label) } as const;
+      return { ...row, failure, warnings: [], health, state: health.state, since: undefined };
     });
-  for (const { id } of failing) withRow.add(id);
   const misconfigured = containers
     .filter(({ id, startedAt, warnings = [] }) => !withRow.has(id) && startedAt !== '' && warnings.length > 0)
-    .map((container): HostRow => ({
-      key: takeKey(usedKeys, container.name, ''),
-      container,
-      isFirst: true,
-      port: '',
-      skipped: container.skipped[0] ?? notInCatalog,
-      absentServices: absentServicesOf(view, container),
-      warnings: container.warnings!,
-      ...notRegistered,
-      since: Date.parse(container.startedAt) || undefined,
-    }));
+    .map((container): HostRow => ({ ...rowOf(container), skipped: container.skipped[0] ?? notInCatalog }));
   return [...added, ...rows, ...misconfigured];
 }
 
@@ -291,28 +285,15 @@ export function ignoredContainers({ excluded, failing }: HostView): HostView['ex
 }
 
 /** Builds the rows of any host from the catalog, and from the host's report if there is one. */
-export function reportedHostView(
-  node: Pick<NodeInfo, 'Address' | 'Services' | 'Checks'>,
-  report: HostReport | undefined,
-  history: Omit<HostHistory, 'exits'>,
-): HostView {
-  const services = node.Services ?? [];
-  const inCatalog = new Set(services.map(({ ID }) => ID));
+export function reportedHostView(node: NodeRecords, report: HostReport | undefined, options: ViewOptions): HostView {
+  const inCatalog = new Set(node.Services?.map(({ ID }) => ID));
   // The checks of a service that is missing from the catalog are unknown, so it must not be shown as healthy.
   const containers = (report?.containers ?? []).map((container) => {
     const listed = container.services.filter(({ id }) => inCatalog.has(id));
     if (listed.length > 0 || container.services.length === 0) return { ...container, services: listed };
     return { ...container, services: [], skipped: [notInCatalog, ...container.skipped] };
   });
-  return hostView({
-    history: { ...history, exits: report?.exits ?? [] },
-    containers,
-    deployed: report?.deployed,
-    services,
-    checks: withCheckDetails(node.Checks ?? [], report?.checks),
-    changes: report?.changes ?? [],
-    nodeAddress: node.Address,
-  });
+  return hostView(node, { exits: [], changes: [], ...report, containers }, options);
 }
 
 const notInCatalog: Skipped = {

@@ -1,4 +1,5 @@
 /** Counts the states on a host, and words them. A failing container counts once, however many ports it has. */
+import { countHealth } from './availability.ts';
 import { describeFailing } from './failing-containers.ts';
 import { count, formatFullList } from './format.ts';
 import type { State } from './health-states.ts';
@@ -17,19 +18,9 @@ export function countMisconfigured({ rows, excluded }: HostView): number {
 
 /** Counts the rows of {@link rowsOfOthers} by their state. */
 export function countStates(view: HostView): Readonly<Record<State | 'starting' | 'unused', number>> {
-  const rows = rowsOfOthers(view);
-  const others = rows.filter(({ health }) => !health.isStarting && !health.isUnused);
-  const of = (state: State): number => others.filter((line) => line.state === state).length;
-  return {
-    starting: rows.filter(({ health }) => health.isStarting).length,
-    unused: rows.filter(({ health }) => health.isUnused).length,
-    critical: of('critical'),
-    warning: of('warning'),
-    none: of('none'),
-    stopping: of('stopping'),
-    passing: of('passing'),
-    unchecked: of('unchecked'),
-  };
+  const healths = rowsOfOthers(view).map(({ health }) => health);
+  const counts = countHealth(healths.filter(({ isStarting }) => !isStarting));
+  return { ...counts, stopping: counts.stopping - counts.unused, starting: healths.length - counts.all };
 }
 
 const clause = (number: number, one: string, many: string): readonly string[] =>

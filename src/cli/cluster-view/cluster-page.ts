@@ -48,10 +48,8 @@ function hostsOf({ nodes, reports }: Cluster, nowMs = 0): readonly ClusterHost[]
   const history = { nowMs, hasSuccessor: successorsIn(reports) };
   const reportOf = new Map(reports.map((report) => [report.node, report]));
   return nodes.map((node) => {
-    if (isRevoked(node))
-      return { node, report: undefined, view: reportedHostView(node, undefined, history), isDown: false };
-    const report = reportOf.get(node.Node);
-    const isDown = isNodeDown(node.Checks) || (report !== undefined && report.status !== 'alive');
+    const report = isRevoked(node) ? undefined : reportOf.get(node.Node);
+    const isDown = !isRevoked(node) && (isNodeDown(node.Checks) || (report?.status ?? 'alive') !== 'alive');
     return { node, report, view: reportedHostView(node, report, history), isDown };
   });
 }

@@ -57,12 +57,7 @@ export async function fetchCluster(agent: AgentClient, { localReport }: Scope): 
     fetchNodes(agent, {}),
     fetchReports(agent, {}, localReport),
   ]);
-  return {
-    nodes: withReportedChecks(nodes, reports),
-    instances: withReportedChecks(instances, reports),
-    reports,
-    reportsGap,
-  };
+  return { nodes, instances: withReportedChecks(instances, reports), reports, reportsGap };
 }
 
 async function fetchNodes(agent: AgentClient, query: ClientQuery): Promise<Pick<Cluster, 'nodes' | 'instances'>> {
@@ -185,7 +180,10 @@ async function fetchReports(
     if (stored?.omittedContainers === 0) {
       // The agent's own details are newer and complete, and a server of version 0.10.0 stores none.
       const { checks } = localReport;
-      return { reports: hosts.map((each) => (each === stored && checks ? { ...each, checks } : each)), reportsGap };
+      return {
+        reports: hosts.map((each) => (each === stored && checks?.length ? { ...each, checks } : each)),
+        reportsGap,
+      };
     }
     return { reports: [...hosts.filter((each) => each !== stored), localReport], reportsGap };
   };

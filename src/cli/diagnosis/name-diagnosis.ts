@@ -1,7 +1,7 @@
 /** Decides whether the argument of `doctor NAME` is the destination of a call, or names containers. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { listServiceNames } from '../cluster-view/index.ts';
-import { fetchHost, type Host, nameOf } from '../host-view/index.ts';
+import { fetchHost, type Host } from '../host-view/index.ts';
 import { diagnoseContainers } from './containers/container-diagnosis.ts';
 import { findNamedContainers } from './containers/named-containers.ts';
 import { diagnoseCall } from './call-diagnosis.ts';
@@ -31,6 +31,7 @@ async function isUnusualServiceName(agent: AgentClient, text: string, host: Host
   if (/^[\w.-]+(?::\d+)?$/.test(text)) return false;
   const isLocal =
     host !== undefined &&
-    (host.view.rows.some((row) => nameOf(row) === text) || host.exits.some(({ services }) => services.includes(text)));
+    (host.view.rows.some(({ service }) => service?.name === text) ||
+      host.exits.some(({ services }) => services.includes(text)));
   return isLocal || (await listServiceNames(agent))?.includes(text) === true;
 }

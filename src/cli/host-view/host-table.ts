@@ -13,11 +13,12 @@ import {
   isHealthy,
   privatePortText,
   proxyNote,
+  serviceNameOf,
   shortImage,
   shownStateOf,
   summarizeWarnings,
 } from '../../views/index.ts';
-import { addressOf, extraPortOf, metaOf, nameOf, reasonOf, tagsOf } from './row-field-formatting.ts';
+import { addressOf, reasonOf } from './row-field-formatting.ts';
 import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
 
 /**
@@ -29,15 +30,15 @@ const wideWidthMin = 140;
 export const isWide = (width: number): boolean => width >= wideWidthMin && width !== Infinity;
 
 const port: Column<HostRow> = { head: 'PORT', text: (line) => line.port };
-const service: Column<HostRow> = { head: 'SERVICE', shrinks: 'last', text: nameOf };
+const service: Column<HostRow> = { head: 'SERVICE', shrinks: 'last', text: serviceNameOf };
 const address: Column<HostRow> = { head: 'ADDRESS', text: addressOf };
-const tags: Column<HostRow> = { head: 'TAGS', shrinks: 'first', text: (line) => tagsOf(line).join(',') };
+const tags: Column<HostRow> = { head: 'TAGS', shrinks: 'first', text: (line) => line.service?.tags.join(',') ?? '' };
 const check: Column<HostRow> = { head: 'CHECK', text: ({ health }) => health.line.trimEnd() };
 
 function accessNote(row: HostRow): string {
-  const extraPort = extraPortOf(row);
-  if (extraPort === undefined) return privatePortText(metaOf(row))?.label ?? '';
-  return `also on cluster port ${extraPort}${readServiceMeta(metaOf(row)).access === undefined ? '' : ', closed to outside machines'}`;
+  const { clusterPort, access } = readServiceMeta(row.meta);
+  if (clusterPort === undefined || clusterPort === row.service?.port) return privatePortText(row.meta)?.label ?? '';
+  return `also on cluster port ${clusterPort}${access === undefined ? '' : ', closed to outside machines'}`;
 }
 
 export function drawHostTable(view: HostView, renderOptions: RenderOptions): SplitTable {

@@ -12,7 +12,7 @@ export {
 export { drawHostTable, isWide } from './host-table.ts';
 export { rowDetails, type RowDetailsOptions, joinSections, type Section } from './row-details.ts';
 export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError, ownReport } from './fetch-host.ts';
-export { healthSummary, nameOf, styleOf } from './row-field-formatting.ts';
+export { healthSummary, styleOf } from './row-field-formatting.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
 export {
   composeServicePage,

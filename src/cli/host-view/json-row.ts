@@ -17,7 +17,7 @@ import {
   worstOf,
 } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
-import { addressOf, metaOf, nameOf, tagsOf } from './row-field-formatting.ts';
+import { addressOf } from './row-field-formatting.ts';
 
 /**
  * A deployed container that fails makes the exit code 1, so its rows have the fault. It gets a row if it has no service.
@@ -86,18 +86,18 @@ function jsonStateOf({ state, health }: HostRow): string {
 }
 
 export function toJsonRow(line: HostRow): object {
-  const { container, port, since, checks, skipped } = line;
-  const { clusterPort, privateTo } = readServiceMeta(metaOf(line));
+  const { container, port, service, meta, since, checks, skipped } = line;
+  const { clusterPort, privateTo } = readServiceMeta(meta);
   return {
     container: container?.name ?? null,
     image: container?.image ?? null,
     started: container?.startedAt || null,
     port,
-    service: nameOf(line) || null,
+    service: service?.name ?? null,
     address: skipped === undefined ? addressOf(line) : null,
     ...(clusterPort !== undefined && { clusterPort }),
     ...(privateTo && { privateTo }),
-    tags: tagsOf(line),
+    tags: service?.tags ?? [],
     state: jsonStateOf(line),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,

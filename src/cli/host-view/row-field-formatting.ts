@@ -1,23 +1,9 @@
 /** Formats the fields of a host row for the terminal. A host row is one line of `ps`: a container port or a service. */
-import { readServiceMeta } from '../../base/model/index.ts';
 import { count, countMisconfigured, countStates, type HostRow, hostPort, summarizeHost } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, styled, type TextStyle } from './styled-text.ts';
 
-export const nameOf = ({ service, own: agentService }: HostRow): string => service?.name ?? agentService?.Service ?? '';
-export const addressOf = ({ service, own: agentService }: HostRow): string =>
-  hostPort(service?.address ?? agentService?.Address ?? '', service?.port ?? agentService?.Port ?? 0);
-export const tagsOf = ({ service, own: agentService }: HostRow): readonly string[] =>
-  service?.tags ?? agentService?.Tags ?? [];
-
-export const metaOf = ({ meta, own: agentService }: HostRow): HostRow['meta'] =>
-  meta ?? agentService?.Meta ?? undefined;
-
-/** Returns the port that the agent opens beside the registered one. */
-export function extraPortOf(row: HostRow): number | undefined {
-  const { clusterPort } = readServiceMeta(metaOf(row));
-  return clusterPort === (row.service?.port ?? row.own?.Port) ? undefined : clusterPort;
-}
+export const addressOf = ({ service }: HostRow): string => hostPort(service?.address ?? '', service?.port ?? 0);
 
 export const styleOf = (state: string): TextStyle | undefined =>
   state === 'critical' || state === 'warning' ? state : undefined;

@@ -28,7 +28,6 @@ import {
   type Line,
   type RenderOptions,
   healthSummary,
-  nameOf,
   styled,
   styledCause,
   type Section,
@@ -72,27 +71,16 @@ export function hostListing(host: Host): Listing {
     title: host.name,
     summary: (isWide) => healthSummary(host, isWide),
     entries: view.rows.map((line) => {
-      const { container, port, health, service, own: agentService, skipped, absentServices = [] } = line;
-      const tags = service?.tags ?? agentService?.Tags ?? [];
+      const { container, port, health, service, skipped, absentServices = [] } = line;
+      const names = [container?.name, container?.image, port, service?.name, ...absentServices];
       const marks = line.warnings.length > 0 ? ['warning', 'misconfigured'] : [];
       // Pressing `e` copies a setting. For a skipped port, it is the setting that would register the port. For a
       // registered service, it is the first setting that can change one of the service's values.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,
-        words: [
-          container?.name,
-          container?.image,
-          port,
-          nameOf(line),
-          ...absentServices,
-          health.label,
-          ...tags,
-          ...marks,
-        ]
-          .join(' ')
-          .toLowerCase(),
-        service: (skipped ?? line.failure) === undefined ? nameOf(line) : undefined,
+        words: [...names, health.label, ...(service?.tags ?? []), ...marks].join(' ').toLowerCase(),
+        service: service?.name,
         setting: set === undefined || container === undefined ? undefined : snippetOf(set, container),
         explain: (options) => rowDetails(line, options),
       };

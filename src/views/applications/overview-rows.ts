@@ -1,9 +1,9 @@
 /** Builds the list of the first page: one row for each service of each application, and then the other services. */
 import type { ReceivedHostReport } from '../../base/model/index.ts';
-import { type Availability, availabilityOf } from '../availability.ts';
+import { type Availability, availabilityOf, countHealth } from '../availability.ts';
 import { shortImage } from '../format.ts';
 import { groupBy } from '../group-by.ts';
-import { bySeverity, isHealthy, type State } from '../health-states.ts';
+import { bySeverity, isHealthy } from '../health-states.ts';
 import { sortedStateOf } from '../instance-health.ts';
 import type { ServiceRow } from '../service-rows.ts';
 import { describeImage } from './application-row.ts';
@@ -96,14 +96,12 @@ function healthOf(
 }
 
 function availabilityOfReplicas(replicas: readonly Replica[]): Availability {
-  const of = (wanted: State): number => replicas.filter(({ state }) => state === wanted).length;
-  const all = replicas.length;
-  if (of('warning') === all) return { state: 'warning', label: 'stopped', detail: '', isStopped: true };
+  const counts = countHealth(replicas);
+  if (counts.warning === counts.all) return { state: 'warning', label: 'stopped', detail: '', isStopped: true };
   if (replicas.every(({ row }) => row.state === 'completed'))
     return { state: 'passing', label: 'completed', detail: '' };
   // Unlike an instance whose check has a warning, a stopped container serves no calls.
-  const critical = of('critical') + of('warning');
-  return availabilityOf({ all, critical, warning: 0, stopping: of('stopping'), unchecked: of('unchecked') });
+  return availabilityOf({ ...counts, critical: counts.critical + counts.warning, warning: 0 });
 }
 
 /** IDs are shown only where the names do not tell the images apart, as after a tag has moved. */

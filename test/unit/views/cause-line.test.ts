@@ -120,13 +120,11 @@ describe('a container whose status in Docker is starting', () => {
   test('follows a warning in a list, but precedes it in JSON, where its state is critical', () => {
     const services = ['web', 'db'].map((ID) => ({ ID, Service: ID, Port: 80, Address: '10.0.0.1' }) as NodeService);
     const warning = mirrored('slow', { CheckID: 'service:db', ServiceID: 'db', Status: 'warning' });
-    const { rows } = hostView({
-      history: { exits: [], nowMs: 0 },
-      containers: [],
-      services,
-      checks: [starting, warning],
-      changes: [],
-    });
+    const { rows } = hostView(
+      { Address: '', Services: services, Checks: [starting, warning] },
+      { containers: [], exits: [], changes: [] },
+      { nowMs: 0 },
+    );
     expect(rows.map(({ health }) => health.label)).toEqual(['warning', 'starting']);
     expect(toJsonRows(rows, [])).toMatchObject([{ state: 'critical' }, { state: 'warning' }]);
   });

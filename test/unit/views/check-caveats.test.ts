@@ -12,13 +12,11 @@ const check = (Status: string, { output, caveat }: { output: string; caveat?: un
   ({ CheckID: Status, ServiceID: 'web', Status, Output: output, caveat }) as DetailedCheck;
 
 function describeInstance(...checks: DetailedCheck[]) {
-  const { rows } = hostView({
-    history: { exits: [], nowMs },
-    containers: [],
-    services: [service],
-    checks,
-    changes: [],
-  });
+  const { rows } = hostView(
+    { Address: '', Services: [service], Checks: checks },
+    { containers: [], exits: [], changes: [] },
+    { nowMs },
+  );
   const findings = findingsOf(
     [{ Node: { Node: 'h1' }, Service: service, Checks: checks } as unknown as Instance],
     [],

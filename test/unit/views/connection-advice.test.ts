@@ -14,13 +14,15 @@ function rowsOf(spec: ContainerSpec) {
     { clusterPorts: new Map([['5432/tcp', { port: 56_001 }]]) },
   );
   const services = mapping.services.map(({ id, definition }) => ({ ID: id, Meta: definition.meta }) as NodeService);
-  return hostView({
-    history: { exits: [], nowMs: 0 },
-    containers: [explainMapping(inspectOf(spec), mapping, mapping, { labelNamespace: 'portolan' })],
-    services,
-    checks: [],
-    changes: [],
-  }).rows;
+  return hostView(
+    { Address: '', Services: services, Checks: [] },
+    {
+      containers: [explainMapping(inspectOf(spec), mapping, mapping, { labelNamespace: 'portolan' })],
+      exits: [],
+      changes: [],
+    },
+    { nowMs: 0 },
+  ).rows;
 }
 
 test.each<[string, ContainerSpec, (string | undefined)[]]>([

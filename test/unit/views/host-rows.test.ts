@@ -35,20 +35,22 @@ const unpublished = {
 };
 
 test("host rows list problems first and then the newest containers, and keep a container's ports together", () => {
-  const view = hostView({
-    history: { exits: [], nowMs: 0 },
-    containers: [
-      container('old', { services: [service('old')] }),
-      container('new', { services: [service('new')], startedAt: '2026-02-01T00:00:00Z' }),
-      container('edge', { services: [service('edge-80'), service('edge-443', '443/tcp')] }),
-      container('worker', { skipped: [unpublished] }),
-      container('agent', { skipped: [{ ...unpublished, port: '', meant: true }] }),
-      container('job', { startedAt: '', skipped: [{ ...unpublished, port: '', meant: true }] }),
-    ],
-    services: [],
-    checks: [check('edge-443', 'critical'), check('edge-80', 'passing')],
-    changes: [],
-  });
+  const view = hostView(
+    { Address: '', Services: [], Checks: [check('edge-443', 'critical'), check('edge-80', 'passing')] },
+    {
+      containers: [
+        container('old', { services: [service('old')] }),
+        container('new', { services: [service('new')], startedAt: '2026-02-01T00:00:00Z' }),
+        container('edge', { services: [service('edge-80'), service('edge-443', '443/tcp')] }),
+        container('worker', { skipped: [unpublished] }),
+        container('agent', { skipped: [{ ...unpublished, port: '', meant: true }] }),
+        container('job', { startedAt: '', skipped: [{ ...unpublished, port: '', meant: true }] }),
+      ],
+      exits: [],
+      changes: [],
+    },
+    { nowMs: 0 },
+  );
   expect(view.rows.map(({ key, state }) => [key, state])).toEqual([
     ['edge', 'passing'],
     ['edge/443', 'critical'],
@@ -71,28 +73,36 @@ test.each([
   ["its node's check has recovered", 'passing', 'passing', 900, 'turned', 900],
   ["the agent does not report the time of the node's failure", 'passing', 'critical', undefined, 'turned', undefined],
 ] as const)('a row has the time of its state if %s', (_, status, nodeStatus, sinceMs, kind, since) => {
-  const { rows } = hostView({
-    history: { exits: [], nowMs: 1_000 },
-    containers: [container('web', { services: [service('web')], startedAt: new Date(100).toISOString() })],
-    services: [],
-    checks: [check('web', status, 'output'), { ...check('', nodeStatus, 'output'), ...(sinceMs && { sinceMs }) }],
-    changes: [{ kind, service: 'web', serviceId: 'web', at: 500 }],
-  });
+  const { rows } = hostView(
+    {
+      Address: '',
+      Services: [],
+      Checks: [check('web', status, 'output'), { ...check('', nodeStatus, 'output'), ...(sinceMs && { sinceMs }) }],
+    },
+    {
+      containers: [container('web', { services: [service('web')], startedAt: new Date(100).toISOString() })],
+      exits: [],
+      changes: [{ kind, service: 'web', serviceId: 'web', at: 500 }],
+    },
+    { nowMs: 1_000 },
+  );
   expect(rows).toMatchObject([{ since }]);
 });
 
 test('row keys are unique if services share a port or containers share a name', () => {
   const services = [service('a'), service('b', '80/tcp#b'), service('c', '80/tcp@9002')];
-  const view = hostView({
-    history: { exits: [], nowMs: 0 },
-    containers: [
-      container('web', { state: 'removed', startedAt: '', services: [service('old')] }),
-      container('web', { services }),
-    ],
-    services: [],
-    checks: [],
-    changes: [],
-  });
+  const view = hostView(
+    { Address: '', Services: [], Checks: [] },
+    {
+      containers: [
+        container('web', { state: 'removed', startedAt: '', services: [service('old')] }),
+        container('web', { services }),
+      ],
+      exits: [],
+      changes: [],
+    },
+    { nowMs: 0 },
+  );
   expect(view.rows.map((row) => [row.service?.id, row.key])).toEqual([
     ['a', 'web'],
     ['b', 'web/80'],

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { runSync } from '../../../src/base/lib/index.ts';
 import { type CheckServiceNode, summarizeServiceSliced } from '../../../src/base/model/index.ts';
 import {
-  availabilityOfInstances,
+  availabilityOf,
+  countHealth,
+  healthOf,
   failingChecks,
   serviceRows,
   servicesWithFailedCalls,
@@ -25,7 +27,9 @@ function rowOf(kinds: readonly Kind[], name = 'web') {
   const instances = kinds.map((kind, index) => instance(kind, index, name));
   const failing = instances.flatMap(({ Checks }) => Checks).filter(({ Status }) => Status !== 'passing');
   const [row] = serviceRows([runSync(summarizeServiceSliced(instances))], failingChecks(failing));
-  expect(row).toMatchObject(availabilityOfInstances(instances));
+  expect(row).toMatchObject(
+    availabilityOf(countHealth(instances.map(({ Checks, Service }) => healthOf(Checks, Service.ID)))),
+  );
   return row!;
 }
 

@@ -116,8 +116,8 @@ export const ps = command({
       const deployed = host.deployed.filter(({ name }) => isTarget(name));
       writeJson(io, toJsonRows(lines, deployed));
     } else {
-      const services = lines.flatMap(({ service, meta = {} }) =>
-        service ? { Service: service.name, Tags: service.tags, Meta: meta } : [],
+      const services = lines.flatMap(({ container, service, meta = {} }) =>
+        container && service ? { Service: service.name, Tags: service.tags, Meta: meta } : [],
       );
       const [cluster, sharedNames] = await Promise.all([
         target === undefined ? [] : clusterAvailability(client(), lines),

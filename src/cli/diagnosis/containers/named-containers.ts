@@ -27,7 +27,7 @@ export async function findNamedContainers(
   // A virtual name covers the services `NAME-PORT` too.
   const isService = (service: string): boolean =>
     host.virtualAddresses === undefined ? isSame(name, service) : mayBelongTo(name, service);
-  if (host.view.rows.some(({ service, own }) => isService(service?.name ?? own?.Service ?? ''))) return [];
+  if (host.view.rows.some(({ service }) => isService(service?.name ?? ''))) return [];
 
   const localReport = ownReport(host);
   const local = containersOf(localReport);

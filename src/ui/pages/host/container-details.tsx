@@ -32,7 +32,7 @@ import { PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import type { LogAccess } from './container-logs.tsx';
 import { ContainerRun } from './container-run.tsx';
-import { flapWindowMs, type HostItem, serviceIdOf, serviceNameOf, tagsOf } from './host-items.ts';
+import { flapWindowMs, type HostItem } from './host-items.ts';
 import type { RunHistory } from './last-exit.ts';
 
 interface HostProps {
@@ -48,7 +48,8 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
   const run = container && <ContainerRun {...host} name={container.name} container={container} isFailing={isFailing} />;
   if (line.failure !== undefined) return <Failure line={line} back={back} run={run} />;
   if (line.skipped !== undefined) return <NotRegistered line={line} node={node} back={back} run={run} />;
-  const name = serviceNameOf(line);
+  const service = line.service!;
+  const { name } = service;
   return (
     <>
       <div>
@@ -77,9 +78,9 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
       <Notes title="Warnings" notes={line.container?.warnings} />
       {run}
       <div class="bar">
-        <a href={instanceUrl(name, node, serviceIdOf(line))}>Instance details and maintenance</a>
+        <a href={instanceUrl(name, node, service.id)}>Instance details and maintenance</a>
       </div>
-      <PermittedCallers services={[line.own ?? { Meta: line.meta ?? {} }]} heading="h3" />
+      <PermittedCallers services={[{ Meta: line.meta ?? {} }]} heading="h3" />
       {line.checks.length + line.nodeChecks.length > 0 && (
         <section>
           <h3>Health checks</h3>
@@ -98,7 +99,7 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
               text={
                 line.container
                   ? snippetOf({ what: 'label', name: 'SERVICE_CHECK_HTTP', value: '/health' }, line.container)
-                  : `"check": { "http": "http://${hostPort('127.0.0.1', line.own!.Port)}/health", "interval": "10s" }`
+                  : `"check": { "http": "http://${hostPort('127.0.0.1', service.port)}/health", "interval": "10s" }`
               }
             />
           </div>
@@ -113,11 +114,11 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
           {!isDiscoverable(line.state) && '. This instance is currently excluded from DNS responses.'}
         </p>
       </section>
-      {line.service !== undefined && (
+      {container !== undefined && (
         <section>
           <h3>Registration details (expand a row to see how to change it)</h3>
           <div class="why">
-            {line.service.decisions.map((decision) => (
+            {service.decisions.map((decision) => (
               <Reason key={decision.what} decision={decision} line={line} />
             ))}
           </div>
@@ -171,7 +172,7 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
         <span class="k">{what.replace(/^check .*/, 'check')}</span>
         {what === 'tags' && value !== '' ? (
           <span class="v one-per-line">
-            {tagsOf(line).map((tag, index) => (
+            {line.service!.tags.map((tag, index) => (
               <span key={index}>{tag}</span>
             ))}
           </span>
@@ -329,7 +330,7 @@ function PrecedingEvents(props: {
   readonly node: string;
 }): JSX.Element | null {
   const { line, events, node } = props;
-  const before = isHealthy(line.state) ? [] : precedingEvents(serviceIdOf(line), events);
+  const before = isHealthy(line.state) ? [] : precedingEvents(line.service!.id, events);
   if (before.length === 0) return null;
   return (
     <section>

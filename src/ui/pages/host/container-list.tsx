@@ -1,7 +1,14 @@
 /** The table of a host's containers beside the details of the selected one. It serves this host and every other. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
-import { absentServicesOf, bySeverity, type HostView, isInMaintenance, severityOf } from '../../../views/index.ts';
+import {
+  absentServicesOf,
+  bySeverity,
+  type HostView,
+  isInMaintenance,
+  serviceNameOf,
+  severityOf,
+} from '../../../views/index.ts';
 import {
   FilterBar,
   filterText,
@@ -14,7 +21,7 @@ import {
 import { useHeldRows } from '../catalog/use-stable-rows.ts';
 import { ContainerDetails, MissingContainer } from './container-details.tsx';
 import { type LogAccess, OpenLogs } from './container-logs.tsx';
-import { groupKey, groupOf, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { groupKey, groupOf, type HostItem } from './host-items.ts';
 import { HostTable } from './host-table.tsx';
 import type { RunHistory } from './last-exit.ts';
 import { containersWithoutRow } from './other-containers.tsx';
@@ -89,14 +96,7 @@ export function ContainerList(props: {
 }
 
 function searchTextsOf(item: HostItem): readonly string[] {
-  const { container, group, port, absentServices = [] } = item;
-  return [
-    container?.name ?? '',
-    container?.image ?? '',
-    serviceNameOf(item),
-    ...absentServices,
-    groupKey(group),
-    port,
-    ...tagsOf(item),
-  ];
+  const { container, service, group, port, absentServices = [] } = item;
+  const names = [container?.name ?? '', container?.image ?? '', serviceNameOf(item), ...absentServices];
+  return [...names, groupKey(group), port, ...(service?.tags ?? [])];
 }

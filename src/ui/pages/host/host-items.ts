@@ -10,6 +10,7 @@ import {
   type HostRow,
   type HostView,
   selectableRows,
+  serviceIdOf,
   severityOf,
   type State,
   worstOf,
@@ -40,9 +41,6 @@ export interface HostItem extends HostRow {
 const taskIdLength = 8;
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
-export const serviceIdOf = ({ service, own }: HostRow): string => service?.id ?? own?.ID ?? '';
-export const serviceNameOf = ({ service, own }: HostRow): string => service?.name ?? own?.Service ?? '';
-export const tagsOf = ({ service, own }: HostRow): readonly string[] => service?.tags ?? own?.Tags ?? [];
 export const groupKey = (group: Group | undefined): string =>
   group === undefined ? '' : `${group.name} ${group.kind}`;
 
@@ -86,7 +84,7 @@ export function flappingServices(events: readonly TimelineEvent[], nowMs: number
 export function hostItems(view: HostView, flapping: ReadonlyMap<string, number>): readonly HostItem[] {
   const failingIds = new Set<string | undefined>(view.failing.map(({ id }) => id));
   const items = selectableRows(view).map((row): HostItem => {
-    const flaps = row.skipped === undefined ? (flapping.get(serviceIdOf(row)) ?? 0) : 0;
+    const flaps = (row.service && flapping.get(row.service.id)) ?? 0;
     return { ...row, flaps, isFailing: failingIds.has(row.container?.id), group: groupOf(row.container) };
   });
   const nameOf = (item: HostItem): string => item.container?.name ?? serviceIdOf(item);

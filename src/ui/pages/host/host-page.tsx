@@ -38,7 +38,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
     <>
       <HostTitle node={node} registrator={registrator} view={view}>
         {!hasFactsBelow && engineFacts}
-        <ExampleLink services={view.rows.flatMap(({ own }) => own ?? [])} />
+        <ExampleLink services={host.services} />
       </HostTitle>
       <Failures node={node} host={host} />
     </>
@@ -63,13 +63,11 @@ function Containers(props: { readonly node: string; readonly selected: string; r
   }
   const logs = registrator.settings.exposeLogs ? 'enabled' : 'disabled';
   const footer = hasFactsBelow && engineFacts;
-  const history = { exits: registrator.exits ?? [], deployed: registrator.deployed ?? [], events };
+  const history = { ...view.report, events };
   return <ContainerList {...{ node, selected, view, items, history, logs, footer }} header={title} />;
 }
 
 /** Lists the containers that have failed. It is a component of its own, because it renders again as time passes. */
 function Failures({ node, host }: { readonly node: string; readonly host: Host }): JSX.Element {
-  const { containers } = host.view;
-  const { exits = [], deployed = [] } = host.registrator;
-  return <FindingList findings={hostFindings({ node, containers, exits, deployed }, now.value, host.hasSuccessor)} />;
+  return <FindingList findings={hostFindings({ ...host.view.report, node }, now.value, host.hasSuccessor)} />;
 }

@@ -10,6 +10,7 @@ import {
   type HostRow,
   type HostView,
   selectableRows,
+  serviceNameOf,
   shortImage,
   shownStateOf,
   summarizeWarnings,
@@ -26,7 +27,7 @@ import { type Heading, headingPx, HeadingRow, withHeadings } from '../catalog/ro
 import type { HeldRow } from '../catalog/stable-row-order.ts';
 import { NoMatchRow, twoLineRowPx, VirtualRows } from '../catalog/shared-row-components.tsx';
 import { TagSummary } from '../catalog/tags-and-metadata.tsx';
-import { groupKey, groupOf, type HostItem, serviceNameOf, tagsOf } from './host-items.ts';
+import { groupKey, groupOf, type HostItem } from './host-items.ts';
 import { OtherContainers } from './other-containers.tsx';
 
 export const hostColumns = namedCells('Service and container', 'Health', 'Address', 'Image and tags');
@@ -204,11 +205,11 @@ function FailureRow({ row: { item, isRemoved, key }, node, isSelected }: ItemRow
 function ItemRow(props: ItemRowProps): JSX.Element {
   const { row, node, isSelected } = props;
   const { item, isRemoved, key } = row;
-  const { container, port, service, own, since } = item;
+  const { container, port, meta, since } = item;
   if (item.failure !== undefined) return <FailureRow {...props} />;
   if (item.skipped !== undefined) return <UnregisteredRow {...props} />;
   const health = isRemoved ? removedHealth : item.health;
-  const address = service?.address ?? own!.Address;
+  const service = item.service!;
   // The time of the last change is known only for the results of checks.
   const hasAge = since !== undefined && ['passing', 'warning', 'critical'].includes(health.state);
   return (
@@ -216,7 +217,7 @@ function ItemRow(props: ItemRowProps): JSX.Element {
       isSelected={isSelected}
       name={
         <RowLink node={node} rowKey={key}>
-          {serviceNameOf(item)}
+          {service.name}
         </RowLink>
       }
       note={
@@ -235,16 +236,14 @@ function ItemRow(props: ItemRowProps): JSX.Element {
       warning={isRemoved ? '' : summarizeWarnings(item)}
       third={
         <>
-          {address !== '' && (
-            <DirectAddress address={hostPort(address, service?.port ?? own!.Port)} meta={item.meta ?? own?.Meta} />
-          )}
+          {service.address !== '' && <DirectAddress address={hostPort(service.address, service.port)} meta={meta} />}
           {container !== undefined && port !== '' && <small>container port {port}</small>}
         </>
       }
       last={
         <>
           <small title={container?.image}>{shortImage(container?.image ?? '')}</small>
-          <TagSummary tags={tagsOf(item)} />
+          <TagSummary tags={service.tags} />
         </>
       }
     />

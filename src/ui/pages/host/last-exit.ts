@@ -1,13 +1,9 @@
 /** Collects what is known about the last exit of a container. The function is pure. */
-import type { ContainerExit, DeployedContainer, ExitCause, TimelineEvent } from '../../../base/model/index.ts';
+import type { ExitCause, HostReport, TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 
 /** What a host knows about earlier runs. Another host's report has no events. */
-export interface RunHistory {
-  readonly exits: readonly ContainerExit[];
-  readonly deployed: readonly DeployedContainer[];
-  readonly events: readonly TimelineEvent[];
-}
+export type RunHistory = Pick<HostReport, 'exits' | 'deployed'> & { readonly events: readonly TimelineEvent[] };
 
 /** A field is undefined if it is unknown. */
 export interface LastExit {
@@ -28,7 +24,7 @@ export interface LastExit {
 export function lastExitOf(
   name: string,
   container: ContainerExplanation | undefined,
-  { exits, deployed, events }: RunHistory,
+  { exits, deployed = [], events }: RunHistory,
 ): LastExit | undefined {
   const { id, state, verdict, startError } = container ?? {};
   const run = container?.run ?? deployed.find((each) => each.id === id);

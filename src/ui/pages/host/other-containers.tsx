@@ -1,7 +1,7 @@
 /** Lists the containers that have no row in the table of a host, each with a link to its details. */
 import type { JSX } from 'preact';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
-import { count, groupBy, type HostView } from '../../../views/index.ts';
+import { count, groupBy, type HostView, unlistedContainer } from '../../../views/index.ts';
 import { pageUrl } from '../../router.ts';
 import { WideRow } from '../catalog/shared-row-components.tsx';
 import type { HostItem } from './host-items.ts';
@@ -15,18 +15,7 @@ export function containersWithoutRow(view: HostView, items: readonly HostItem[])
   const stopped = new Set(view.stopped);
   const listed = new Set(view.containers.map(({ id }) => id));
   // A full report can have a worker only in `deployed`.
-  const unlisted = view.deployed
-    .filter(({ id }) => !listed.has(id))
-    .map(({ id, name, image, state }) => ({
-      id,
-      name,
-      image,
-      state,
-      startedAt: '',
-      services: [],
-      skipped: [],
-      notes: [],
-    }));
+  const unlisted = view.deployed.filter(({ id }) => !listed.has(id)).map(unlistedContainer);
   return [...view.containers.filter((each) => !stopped.has(each)), ...unlisted, ...stopped].filter(
     ({ id }) => !withRow.has(id),
   );

@@ -2,14 +2,8 @@
 import { computed } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../../http/index.ts';
-import {
-  type HasSuccessor,
-  type HealthCheck,
-  lastServiceChanges,
-  type NodeService,
-  type TimelineEvent,
-} from '../../../base/model/index.ts';
-import { hostView, type HostView, withCheckDetails } from '../../../views/index.ts';
+import type { HasSuccessor, HealthCheck, NodeService, TimelineEvent } from '../../../base/model/index.ts';
+import { hostView, type HostView, localReportOf } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
 import { useSuccessors } from '../../data/replacements.ts';
@@ -26,6 +20,7 @@ export interface Host {
   readonly hasSuccessor: HasSuccessor;
   readonly view: HostView;
   readonly items: readonly HostItem[];
+  readonly services: readonly NodeService[];
   readonly events: readonly TimelineEvent[];
 }
 
@@ -46,30 +41,18 @@ export function useHost(): Live<Host> {
   }, [timeline.data]);
   const nowMs = flapClock.value;
   const report = useMemo(
-    () =>
-      registrator.data && {
-        containers: registrator.data.engines.flatMap((engine) => engine.containers),
-        exits: registrator.data.exits ?? [],
-      },
-    [registrator.data],
+    () => localReportOf(registrator.data, timeline.data?.events ?? []),
+    [registrator.data, timeline.data],
   );
   const hasSuccessor = useSuccessors(report);
   const data = useMemo(() => {
-    if (!registrator.data || !report || !timeline.data || !checks.data || !services.data) return undefined;
+    if (!registrator.data || !timeline.data || !checks.data || !services.data) return undefined;
     const { events } = timeline.data;
-    const { engines } = registrator.data;
-    const detailed = withCheckDetails(Object.values(checks.data), registrator.data.checks);
-    const view = hostView({
-      history: { exits: report.exits, nowMs, hasSuccessor },
-      containers: report.containers,
-      deployed: registrator.data.deployed,
-      services: currentServices(Object.values(services.data), engines),
-      checks: detailed,
-      changes: lastServiceChanges(events),
-      nodeAddress,
-    });
+    const Services = currentServices(Object.values(services.data), registrator.data.engines);
+    const node = { Address: nodeAddress, Services, Checks: Object.values(checks.data) };
+    const view = hostView(node, report, { nowMs, hasSuccessor });
     const items = hostItems(view, flappingServices(events, nowMs));
-    return { registrator: registrator.data, hasSuccessor, view, items, events };
+    return { registrator: registrator.data, hasSuccessor, view, items, services: Services, events };
   }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs, hasSuccessor]);
   const all = [registrator, timeline, checks, services];
   const error = all.find((each) => each.error !== undefined)?.error;

@@ -6,6 +6,7 @@ import {
   bySeverity,
   checksByService,
   count,
+  countHealth,
   describeReportAge,
   type DisplayedHealth,
   type Finding,
@@ -21,7 +22,6 @@ import {
   reportedHostView,
   revokedHostFinding,
   sortedStateOf,
-  type State,
   summarizeHost,
   withCheckDetails,
 } from '../../../views/index.ts';
@@ -108,7 +108,7 @@ function NodeDetails(props: NodeProps & { readonly selected: string }): JSX.Elem
     <ContainerList
       {...{ selected, view, items }}
       node={node.Node}
-      history={{ exits: report.exits, deployed: report.deployed ?? [], events: [] }}
+      history={{ ...report, events: [] }}
       logs="remote"
       header={<NodeTitle {...props} summary={summary} />}
       footer={
@@ -232,16 +232,17 @@ function NodeSections({ node, report, gap }: NodeProps): JSX.Element {
 }
 
 function Summary({ instances }: { readonly instances: readonly Instance[] }): JSX.Element {
-  const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
-  const unused = instances.filter(({ health }) => health.isUnused).length;
+  const { critical, warning, stopping, passing, unchecked, unused } = countHealth(
+    instances.map(({ health }) => health),
+  );
   return (
     <Clauses
       clauses={[
-        { number: of('critical'), one: 'instance is critical', many: 'instances are critical', tone: 'crit' },
-        { number: of('warning'), one: 'instance has a warning', many: 'instances have warnings', tone: 'warn' },
-        { number: of('stopping') - unused, one: 'instance is in maintenance', many: 'instances are in maintenance' },
-        { number: of('passing'), one: 'instance is passing', many: 'instances are passing' },
-        { number: of('unchecked'), one: 'instance has no check', many: 'instances have no check' },
+        { number: critical, one: 'instance is critical', many: 'instances are critical', tone: 'crit' },
+        { number: warning, one: 'instance has a warning', many: 'instances have warnings', tone: 'warn' },
+        { number: stopping - unused, one: 'instance is in maintenance', many: 'instances are in maintenance' },
+        { number: passing, one: 'instance is passing', many: 'instances are passing' },
+        { number: unchecked, one: 'instance has no check', many: 'instances have no check' },
         { number: unused, one: 'instance has an unused port', many: 'instances have an unused port' },
       ]}
     />

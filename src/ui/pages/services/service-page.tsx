@@ -4,7 +4,7 @@ import { useMemo, useRef } from 'preact/hooks';
 import type { CheckServiceNode, ReceivedHostReport } from '../../../base/model/index.ts';
 import {
   absenceFindings,
-  availabilityOfInstances,
+  availabilityOf,
   containerOfInstance,
   degradedByCalls,
   deployedServicesOf,
@@ -16,10 +16,10 @@ import {
   shortImage,
   bySeverity,
   count,
+  countHealth,
   formatList,
   hostPort,
   sortedStateOf,
-  type State,
   type DisplayedHealth,
   healthOf,
   isDiscoverable,
@@ -210,11 +210,10 @@ function Summary(props: {
 }): JSX.Element {
   const { name, instances, failing } = props;
   const ofContainers = <Clauses clauses={[failingClause(failing)]} />;
-  const of = (wanted: State): number => instances.filter(({ health }) => health.state === wanted).length;
-  const [all, unchecked] = [instances.length, of('unchecked')];
-  const unused = instances.filter(({ health }) => health.isUnused).length;
-  const healthy = of('passing') + unchecked;
-  const byChecks = availabilityOfInstances(instances);
+  const counts = countHealth(instances.map(({ health }) => health));
+  const { all, critical, warning, stopping, passing, unchecked, unused } = counts;
+  const healthy = passing + unchecked;
+  const byChecks = availabilityOf(counts);
   const degraded = degradedByCalls(name, byChecks, useServicesWithFailedCalls());
   const availability = degraded ?? byChecks;
   if (unchecked === all && degraded === undefined)
@@ -230,9 +229,9 @@ function Summary(props: {
       {degraded && <b class="warn">{failedCallsText}. </b>}
       <Clauses
         clauses={[
-          { number: of('critical'), one: 'is critical', many: 'are critical', tone: 'crit' },
-          { number: of('warning'), one: 'has a warning', many: 'have warnings', tone: 'warn' },
-          { number: of('stopping') - unused, one: 'is in maintenance', many: 'are in maintenance' },
+          { number: critical, one: 'is critical', many: 'are critical', tone: 'crit' },
+          { number: warning, one: 'has a warning', many: 'have warnings', tone: 'warn' },
+          { number: stopping - unused, one: 'is in maintenance', many: 'are in maintenance' },
           { number: unused, one: 'has an unused port', many: 'have an unused port' },
           { number: unchecked, one: 'has no check', many: 'have no check' },
         ]}

@@ -26,7 +26,7 @@ test("failures come first, and a project's and a container's rows stay together"
       failing: [],
       hasFindings: false,
       stopped: [],
-      formerServices: new Map(),
+      report: { containers: [], exits: [], changes: [] },
     },
     new Map(),
   ).map(({ key }) => key);

@@ -27,13 +27,11 @@ test("the host page names the networks of a container's private port, and has no
     { ID: 'manual' },
   ] as unknown as NodeService[];
   const services = currentServices(all, engines);
-  const { rows } = hostView({
-    history: { exits: [], nowMs: 0 },
-    containers: engines[0]!.containers,
-    services,
-    checks: [],
-    changes: [],
-  });
+  const { rows } = hostView(
+    { Address: '', Services: services, Checks: [] },
+    { containers: engines[0]!.containers, exits: [], changes: [] },
+    { nowMs: 0 },
+  );
   expect(rows.map(({ key, meta }) => [key, privatePortText(meta)?.label])).toEqual([
     ['db', 'private to shop_back'],
     ['=manual', undefined],
