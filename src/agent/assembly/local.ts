@@ -156,7 +156,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     checks,
     antiEntropy: sync,
     persistedTokens,
-    persistence: files && new Persistence({ files, clock, logger }),
+    persistence: files && new Persistence({ files, logger }),
     clock,
     logger,
     options: {

@@ -4,7 +4,7 @@
  */
 import { encodeGoJson, parseGoJson } from '../../base/codec/index.ts';
 import { withFloats } from '../../http/index.ts';
-import type { Clock, FileStore, Logger } from '../../base/interfaces/index.ts';
+import type { FileStore, Logger } from '../../base/interfaces/index.ts';
 import { messageOf } from '../../base/lib/index.ts';
 import {
   decodeCheck,
@@ -46,7 +46,6 @@ type Decode<T> = (document: Document) => { readonly id: string; readonly value: 
 export class Persistence {
   readonly #files: FileStore;
   readonly #names: PersistedFileNames;
-  readonly #clock: Clock;
   readonly #logger: Logger;
   /** The last pending operation for each path. Operations on one file run in the order of their requests. */
   readonly #pending = new Map<string, Promise<void>>();
@@ -55,10 +54,9 @@ export class Persistence {
   /** Whether the last write of a check state failed. The failure is logged once, not on every update. */
   #stateWriteFailed = false;
 
-  constructor(dependencies: { readonly files: FileStore; readonly clock: Clock; readonly logger: Logger }) {
+  constructor(dependencies: { readonly files: FileStore; readonly logger: Logger }) {
     this.#files = dependencies.files;
     this.#names = new PersistedFileNames(dependencies.files, dependencies.logger);
-    this.#clock = dependencies.clock;
     this.#logger = dependencies.logger;
   }
 
@@ -153,7 +151,7 @@ export class Persistence {
     });
   }
 
-  /** Returns the last result of each check by ID. An expired TTL result is omitted, unless it is known to be a failure. */
+  /** Returns the last result of each check by ID, including the expired results of TTL checks. */
   async checkStates(): Promise<Map<string, PersistedCheckState>> {
     const files = await this.#readAll('checks/state', decodeCheckState, async (file, error) => {
       this.#logger.warn('ignored an unreadable check state file; the next check update will replace it', {
@@ -162,13 +160,7 @@ export class Persistence {
       });
       await this.#files.remove(file).catch(() => undefined);
     });
-    const states = new Map<string, PersistedCheckState>();
-    for (const { id, value } of files) {
-      const isFailure = value.status === 'critical' && value.details?.hasResult === true;
-      if (isFailure || (value.expiresAtMs ?? Infinity) > this.#clock.wallMs()) states.set(id, value);
-      else await this.removeCheckState(id);
-    }
-    return states;
+    return new Map(files.map(({ id, value }) => [id, value]));
   }
 
   /**

@@ -137,7 +137,7 @@ export class RestartingHost {
       onStatus: (...result) => registry.onCheckResult(...result),
     });
     const registry: Registry = new Registry({
-      ...{ ...common, state, checks, antiEntropy: sync, persistence: new Persistence({ files, clock, logger }) },
+      ...{ ...common, state, checks, antiEntropy: sync, persistence: new Persistence({ files, logger }) },
       options: { nodeName: node.Node, scripts: { fromApi: false, fromFiles: false }, sidecarPorts: { min: 0, max: 0 } },
     });
     const host = hostModelOf({ clock, scannedEngines: this.hasRegistrator ? [engine.endpoint] : [] });

@@ -183,6 +183,23 @@ test('an alias check has the cause of its target as its own private output', asy
   expect(details('service:www').privateOutput).toMatch(new RegExp(`^Aliased check .*${marker}`, 's'));
 });
 
+test.each(['a container', 'the API'])(
+  'a passing TTL result of %s is deleted if it has expired before a restart',
+  async (origin) => {
+    await start();
+    const checks = [{ id: 'service:web', ttlMs: 10_000 }];
+    await (origin === 'the API'
+      ? agent.registry.registerService({ name: 'web', checks }, api)
+      : backend().register(web(...checks)));
+    await agent.registry.updateTtlCheck('service:web', 'passing', '');
+    const [path, text] = [...files.files].find(([name]) => name.startsWith('checks/state/'))!;
+    await files.write(path, JSON.stringify({ ...(JSON.parse(text) as object), Expires: 1 }));
+    await restart();
+    const { Status } = agent.state.checks.get('service:web')!.check;
+    expect([Status, details().hasResult, files.files.has(path)]).toEqual(['critical', false, false]);
+  },
+);
+
 test.each([
   ['a container', ['critical', true, 'TTL expired']],
   ['the API', ['critical', false, '']],

@@ -43,7 +43,7 @@ const example = (version: ConsulVersion): ConsulData =>
 /** Loads the files as a start of the agent does. */
 async function start(files: MemoryFiles) {
   const { logger, lines } = recordingLogger();
-  const persistence = new Persistence({ files, clock, logger });
+  const persistence = new Persistence({ files, logger });
   const services = (await persistence.services()).map(({ service }) => service);
   const states = Object.fromEntries(await persistence.checkStates());
   const checks = await persistence.checks();
@@ -119,7 +119,7 @@ describe('a directory that has the files of both Consul and Portolan 0.7.0', () 
   async function usedDirectory(): Promise<FailingFiles> {
     const files = filesOf(example('current'));
     // A `Persistence` that has loaded nothing knows only the MD5 names, as 0.7.0 did.
-    await change(new Persistence({ files, clock, logger: recordingLogger().logger }));
+    await change(new Persistence({ files, logger: recordingLogger().logger }));
     return files;
   }
 

@@ -12,7 +12,7 @@ function setUp() {
   const files = new MemoryFiles();
   const clock = new VirtualClock();
   const { logger, lines } = recordingLogger();
-  return { files, clock, lines, persistence: new Persistence({ files, clock, logger }) };
+  return { files, clock, lines, persistence: new Persistence({ files, logger }) };
 }
 
 const service = serviceRecord({
@@ -154,7 +154,7 @@ describe('persisted registrations', () => {
     expect(files.files.size).toBe(0);
   });
 
-  test('a saved TTL result is kept until it expires, and other check results are kept indefinitely', async () => {
+  test('the saved results of checks are read with their times of expiry', async () => {
     const { clock, files, persistence } = setUp();
     const state = { status: 'passing', output: 'fine', expiresAtMs: clock.wallMs() + 30_000 } as const;
     await persistence.saveCheckState('c1', state);
@@ -162,9 +162,7 @@ describe('persisted registrations', () => {
     await clock.advance(20_000);
     const others = { status: 'critical', output: 'refused', expiresAtMs: undefined };
     expect(Object.fromEntries(await persistence.checkStates())).toEqual({ c1: state, c2: others });
-    await clock.advance(20_000);
-    expect(Object.fromEntries(await persistence.checkStates())).toEqual({ c2: others });
-    expect(files.files.size).toBe(1);
+    expect(files.files.size).toBe(2);
   });
 });
 

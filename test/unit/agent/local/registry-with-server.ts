@@ -88,7 +88,7 @@ export function build(
     state,
     checks,
     antiEntropy,
-    persistence: new Persistence({ files, clock, logger: silentLogger }),
+    persistence: new Persistence({ files, logger: silentLogger }),
     clock,
     logger,
     options: {

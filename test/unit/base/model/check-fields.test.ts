@@ -33,7 +33,7 @@ function checksWithout(...excluded: readonly (keyof CheckDefinition)[]): fc.Arbi
 
 async function store(definition: CheckDefinition): Promise<{ file: string; restored: CheckDefinition | undefined }> {
   const files = new MemoryFiles();
-  const persistence = new Persistence({ files, clock: new VirtualClock(), logger: recordingLogger().logger });
+  const persistence = new Persistence({ files, logger: recordingLogger().logger });
   const { check } = checkRegistration('n1', undefined, { id: 'c' });
   await persistence.saveCheck({ check, definition, token: '' });
   return { file: [...files.files.values()][0]!, restored: (await persistence.checks())[0]?.definition };

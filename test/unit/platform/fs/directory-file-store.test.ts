@@ -28,7 +28,7 @@ describe('the data directory', () => {
 
   test('removing a persisted service or check syncs its directory once', async () => {
     const files = await openDataDirectory(root);
-    const persistence = new Persistence({ files, clock: new VirtualClock(), logger: recordingLogger().logger });
+    const persistence = new Persistence({ files, logger: recordingLogger().logger });
     // A removal succeeds if the directory does not exist yet.
     await persistence.removeService('web');
     for (const directory of ['services', 'checks/state']) mkdirSync(join(root, directory), { recursive: true });

@@ -48,7 +48,7 @@ test('a power cut loses a write and a removal that were not synced', async () =>
 
 test("the agent's state survives a power cut", async () => {
   const { directory, files } = await openFiles();
-  const persistence = new Persistence({ files, clock, logger });
+  const persistence = new Persistence({ files, logger });
   const service = serviceRecord({ id: 'web-1', name: 'web' });
   const check = checkRegistration('n1', undefined, { id: 'alive', name: 'alive', ttlMs: 1000 });
   const key = Buffer.alloc(16, 1);
