@@ -1,6 +1,6 @@
 /** Selects and words the events of a host's timeline, for the web UI and `portolan top`. */
 import { isCheckEvent, isFailedExit, marksFailure, portWaitNamed, type TimelineEvent } from '../base/model/index.ts';
-import { faultLabelOf } from './findings/deployed-findings.ts';
+import { faultLabelOf } from './findings/fault-findings.ts';
 import { type State, stateOf } from './health-states.ts';
 
 /** The time window before a check's status change in which other events are listed as possible causes, in ms. */

@@ -6,7 +6,7 @@ import {
   type ReceivedHostReport,
   successorsIn,
 } from '../base/model/index.ts';
-import { faultLabelOf } from './findings/deployed-findings.ts';
+import { faultLabelOf } from './findings/fault-findings.ts';
 import { count } from './format.ts';
 
 export interface FailingContainer extends ContainerFailure {

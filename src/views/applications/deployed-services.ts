@@ -5,7 +5,7 @@ import {
   isDeliberate,
   type ReceivedHostReport,
 } from '../../base/model/index.ts';
-import { faultLabelOf } from '../findings/deployed-findings.ts';
+import { faultLabelOf } from '../findings/fault-findings.ts';
 import { groupBy } from '../group-by.ts';
 import type { State } from '../health-states.ts';
 import { type ApplicationRow, applicationRowOf } from './application-row.ts';

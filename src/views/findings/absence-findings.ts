@@ -14,7 +14,7 @@ import {
 } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
 import { notRegisteredFinding, startErrorFinding } from './container-findings.ts';
-import { faultLabelOf } from './deployed-findings.ts';
+import { faultLabelOf } from './fault-findings.ts';
 import { isExitOfTask, isSidecarNode, startRemedy, taskStatusRemedy } from './ecs-remedies.ts';
 import { ago, describeReportAge, type Finding, subjectOf } from './finding.ts';
 import { earlyExitGuess, logStep, type Remedy, startStep } from './remedy.ts';

@@ -7,7 +7,7 @@ import { findFailingServices } from '../../../src/cli/diagnosis/index.ts';
 import { listContainerRules } from '../../../src/cli/diagnosis/steps/progress-findings.ts';
 import { containerPage, glyphsFor, hostOf, hostPage, type Line, toAnsi } from '../../../src/cli/host-view/index.ts';
 import { drawScreen, handleKey, initialState } from '../../../src/cli/top/index.ts';
-import { remedyOfFault } from '../../../src/views/findings/deployed-findings.ts';
+import { remedyOfFault } from '../../../src/views/findings/fault-findings.ts';
 import {
   absenceFindings,
   findingsOf,

@@ -17,3 +17,12 @@ const stateNoteKinds = Object.keys(stateNotePrefixes) as readonly StateNoteKind[
 export function stateNoteKindOf(output: string): StateNoteKind | undefined {
   return stateNoteKinds.find((kind) => output.startsWith(stateNotePrefixes[kind]));
 }
+
+/** @param checks The checks of one instance in the catalog. */
+export function stateNoteIn(
+  checks: readonly { readonly CheckID: string; readonly Output: string }[],
+): StateNoteKind | undefined {
+  return stateNoteKindOf(
+    checks.find(({ CheckID }) => /:container$|^portolan-container-state:/.test(CheckID))?.Output ?? '',
+  );
+}

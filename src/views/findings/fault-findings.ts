@@ -1,13 +1,8 @@
-/** Explains why a container of a deployed application does not do its work. */
+/** Words the faults that an agent reports in its verdicts, and their remedies. */
 import { commandLine } from '../../base/lib/index.ts';
-import {
-  type ContainerExit,
-  type DeployedContainer,
-  type DeployedFault,
-  deployedNameOf,
-  isDeliberate,
-} from '../../base/model/index.ts';
-import { ago, type ContainerFinding, describeLastExit, factsOfLastExit, subjectOf } from './finding.ts';
+import type { ContainerExit, DeployedFault } from '../../base/model/index.ts';
+import { logsRemedy } from './ecs-remedies.ts';
+import { type ContainerFinding, describeLastExit, factsOfLastExit, subjectOf } from './finding.ts';
 import { earlyExitGuess, logsCommand, logStep, type Remedy, startStep } from './remedy.ts';
 
 type Kind = readonly [code: ContainerFinding['code'], label: string];
@@ -47,35 +42,21 @@ export function findingAbout(
   return { code, severity: 'critical', node, container, services, label, cause };
 }
 
-/**
- * Returns undefined if the container works, or if the finding of its instance has the output of the failing check.
- * @param exit The last exit, if the agent has seen it. Docker discards the exit code when it restarts a container.
- */
-export function deployedFinding(
+export function restartLoopFinding(
   node: string,
-  container: DeployedContainer,
-  exit: ContainerExit | undefined,
+  container: string,
+  services: readonly string[],
+  exit: Pick<ContainerExit, 'cause' | 'at' | 'exitCode'> | undefined,
   nowMs: number,
-): ContainerFinding | undefined {
-  const { name, fault, registeredAs } = container;
-  if (fault === undefined || fault === 'check-failing') return undefined;
-  const services = registeredAs.length > 0 ? registeredAs : (exit?.services ?? [deployedNameOf(container)]);
-  const hasEndedSuccessfully = fault === 'exited' || (fault === 'restart-loop' && (exit ?? container).exitCode === 0);
+): ContainerFinding {
+  const last = exit === undefined ? '' : ` ${describeLastExit(exit, nowMs)}`;
   return {
-    ...findingAbout(node, name, [deployedNameOf(container)], fault, detailsOf(container, exit, nowMs)),
-    severity: isDeliberate(fault) ? 'warning' : 'critical',
-    services,
-    ...(fault === 'restart-loop' && factsOfLastExit(exit)),
-    ...remedyOfFault(node, name, fault === 'restart-loop' && exit?.cause === 'out-of-memory' ? exit.cause : fault),
-    ...(hasEndedSuccessfully && earlyExitGuess),
+    ...findingAbout(node, container, services, 'restart-loop', `.${last}`),
+    ...factsOfLastExit(exit),
+    ...logsRemedy(node, container),
+    ...(exit?.cause === 'out-of-memory' && { remedy: 'Raise its memory limit, or reduce its memory use.' }),
+    ...(exit?.exitCode === 0 && earlyExitGuess),
   };
-}
-
-function detailsOf(container: DeployedContainer, exit: ContainerExit | undefined, nowMs: number): string {
-  const { fault, state, exitedMs: at, exitCode } = container;
-  if (fault === 'restart-loop') return `. ${describeLastExit(exit ?? { cause: 'crashed', at, exitCode }, nowMs)}`;
-  if (state !== 'exited' || fault === 'interrupted' || fault === 'start-failed') return '.';
-  return ` ${ago(at, nowMs)}${fault === 'stopped' ? '' : `, with exit code ${exitCode}`}.`;
 }
 
 export function remedyOfFault(node: string, name: string, fault: DeployedFault): Remedy {
