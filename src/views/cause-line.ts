@@ -1,5 +1,5 @@
 /** Finds the line that states the cause of a failure in a program's output. The rules apply to all programs. */
-import { cutEndPattern, cutStartPattern, findTimeoutNote, shortenMiddle } from '../base/lib/index.ts';
+import { findTimeoutNote, isCutAtEnd, shortenMiddle, withoutCutStart } from '../base/lib/index.ts';
 
 /** The maximum length of a line that is examined, in characters. It bounds the time of the patterns. */
 const lineLengthMax = 1000;
@@ -33,9 +33,6 @@ const traceLine =
   /^\s+(?:at |File "|from \S+:\d|\.\.\. \d+ |\/\S+:\d+)|^\s*(?:#\d+ |\d+: 0x)|^(?:Traceback \(|During handling of|The above exception|Emitted '|Node\.js v\d|goroutine \d)/;
 const caretLine = /^\s*[~^]+\s*$/;
 
-/** The size from which Docker cuts the output of a HEALTHCHECK is 4,096 bytes. Redaction can shorten it a little. */
-const cutLengthMin = 3000;
-
 export const namesSystemError = (line: string): boolean => systemErrors.test(line) || errorCodes.test(line);
 
 export function rankLine(line: string): LineRank {
@@ -60,8 +57,7 @@ export function isMessage(lines: readonly string[], index: number): boolean {
 
 /** Returns the lines of a command's output that are messages, without control characters. */
 export function listMessages(output: string): readonly string[] {
-  const lines = output
-    .replace(cutStartPattern, '')
+  const lines = withoutCutStart(output)
     .replaceAll(controlSequence, '')
     .split(/\r\n|[\r\n]/)
     .map((line) => shortenMiddle(line, lineLengthMax))
@@ -75,8 +71,6 @@ export function listFailureLines(output: string): readonly string[] {
   const lines = listMessages(output).filter((line) => rankLine(line) > lineRanks.other || warningWord.test(line));
   return [...new Set(lines.map((line) => line.trim()))];
 }
-
-const isCutAtEnd = (output: string): boolean => output.length >= cutLengthMin && cutEndPattern.test(output.slice(-100));
 
 /**
  * Returns the last of the lines that state a failure most clearly, or "" if the output has no message. If none states a
@@ -92,6 +86,6 @@ export function findCauseLine(output: string): string {
     if (rank >= cause.rank) cause = { line: line.trim(), rank };
   }
   if (cause.rank === lineRanks.other && pluginWarning.test(messages[0] ?? '')) return messages[0]!.trim();
-  const isCut = cutStartPattern.test(output) || isCutAtEnd(output);
+  const isCut = withoutCutStart(output) !== output || isCutAtEnd(output);
   return cause.line === '' && isCut ? 'the output is too long, and its message was cut off' : cause.line;
 }

@@ -818,7 +818,7 @@ export class AntiEntropy {
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
     const service = this.#serviceOf(key);
     // The check of a denied alias is rejected because its service is unknown.
-    const isDenied = accessorID !== undefined || reason.startsWith(unknownService);
+    const isDenied = accessorID !== undefined || failedWith(rejection, unknownService);
     if (isDenied && service !== undefined && readServiceMeta(service.Meta).isOptionalAlias) {
       this.#blocked.deniedOptional(key, reason);
       const fix = `to use it, grant service:write on "${service.Service}" to the token`;

@@ -25,6 +25,12 @@ export const isHttpResponseOutput = (output: string): boolean => output.startsWi
 
 export const httpStatusIn = (output: string): string | undefined => httpStatus.exec(output)?.[1];
 
+/** Returns the scheme and the port of a request's URL, if it has a port. */
+export function httpTargetIn(output: string): { readonly scheme: string; readonly port: number } | undefined {
+  const [, scheme, port] = /^HTTP \w+ (https?):\/\/[^\s/]+:(\d+)/.exec(output) ?? [];
+  return scheme === undefined ? undefined : { scheme, port: Number(port) };
+}
+
 export const httpBodyIn = (output: string): string => httpBody.exec(output)?.[1] ?? '';
 
 /** Returns undefined if the URL has no path. */
@@ -59,13 +65,18 @@ export function withCutStart(end: string, bytesKept: number, bytesTotal: number)
   return `Captured ${bytesKept} of ${bytesTotal} bytes\n...\n${end}`;
 }
 
-/** Matches that mark, and the incomplete line that follows it. */
-export const cutStartPattern = /^Captured \d+ of \d+ bytes\n\.\.\.\n(?:.*\n(?=.))?/;
+/** Removes that mark, and the incomplete line that follows it. */
+export const withoutCutStart = (output: string): string =>
+  output.replace(/^Captured \d+ of \d+ bytes\n\.\.\.\n(?:.*\n(?=.))?/, '');
 
 /** Marks `start` as the start of a longer output. */
 export function withCutEnd(start: string, bytesKept: number, bytesTotal: number): string {
   return `${start} ... (captured ${bytesKept} of ${bytesTotal} bytes)`;
 }
 
-/** Matches that mark, or the dots with which Docker ends a long output. */
-export const cutEndPattern = /\.\.\.(?: \(captured \d+ of \d+ bytes\))?$/;
+/** The size from which Docker cuts the output of a HEALTHCHECK is 4,096 bytes. Redaction can shorten it a little. */
+const cutLengthMin = 3000;
+
+/** Returns whether a long output has that mark, or the dots with which Docker ends one. */
+export const isCutAtEnd = (output: string): boolean =>
+  output.length >= cutLengthMin && /\.\.\.(?: \(captured \d+ of \d+ bytes\))?$/.test(output.slice(-100));

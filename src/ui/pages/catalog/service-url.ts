@@ -2,6 +2,7 @@
  * Suggests the URL of a service. The catalog has no protocol field, so the scheme is inferred from the service's
  * checks, tags and port, and is omitted if they do not reveal it.
  */
+import { httpTargetIn } from '../../../base/lib/index.ts';
 import { type CheckServiceNode, readServiceMeta } from '../../../base/model/index.ts';
 
 const schemesByPort: ReadonlyMap<number, string> = new Map([
@@ -24,12 +25,9 @@ function schemeOf({ Service, Checks }: Instance): string | undefined {
   const tags = Service.Tags ?? [];
   const { containerPort, protocol } = readServiceMeta(Service.Meta);
   if (protocol === 'udp' || tags.includes('udp')) return undefined;
-  for (const { Output } of Checks) {
-    // The scheme of an HTTP check is used only if the check targets the service's own port and not, for example, an
-    // admin port.
-    const [, scheme, port] = /^HTTP \w+ (https?):\/\/[^\s/]+:(\d+)/.exec(Output) ?? [];
-    if (Number(port) === Service.Port) return scheme;
-  }
+  // An HTTP check can target another port of the service, such as an admin port.
+  const checked = Checks.map(({ Output }) => httpTargetIn(Output)).find((target) => target?.port === Service.Port);
+  if (checked !== undefined) return checked.scheme;
   if (tags.some((tag) => /^traefik\.http\..*\.scheme=https$/.test(tag))) return 'https';
   if (tags.some((tag) => tag.startsWith('traefik.http.'))) return 'http';
   const tagged = ['https', 'http'].find((scheme) => tags.includes(scheme));

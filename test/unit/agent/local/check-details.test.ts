@@ -192,11 +192,11 @@ test.each(['a container', 'the API'])(
       ? agent.registry.registerService({ name: 'web', checks }, api)
       : backend().register(web(...checks)));
     await agent.registry.updateTtlCheck('service:web', 'passing', '');
-    const [path, text] = [...files.files].find(([name]) => name.startsWith('checks/state/'))!;
+    const [path, text] = [...(await stateFiles())][0]!;
     await files.write(path, JSON.stringify({ ...(JSON.parse(text) as object), Expires: 1 }));
     await restart();
     const { Status } = agent.state.checks.get('service:web')!.check;
-    expect([Status, details().hasResult, files.files.has(path)]).toEqual(['critical', false, false]);
+    expect([Status, details().hasResult, [...(await stateFiles())]]).toEqual(['critical', false, []]);
   },
 );
 

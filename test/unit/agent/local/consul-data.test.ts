@@ -138,7 +138,10 @@ describe('a directory that has the files of both Consul and Portolan 0.7.0', () 
     const files = await usedDirectory();
     const path = consulPathOf('1.8', 'checks/state', 'web-ttl');
     files.files.set(path, JSON.stringify({ CheckID: 'web-ttl', Status: 'critical', Expires: 1 }));
-    for (let starts = 0; starts < 2; starts++) expect((await start(files)).summary.states).toEqual({});
+    expect((await start(files)).summary.states).toMatchObject({ 'web-ttl': { status: 'critical' } });
+    // The registry removes an expired state.
+    await new Persistence({ files, logger: recordingLogger().logger }).removeCheckState('web-ttl');
+    expect((await start(files)).summary.states).toEqual({});
   });
 
   test("does not replace an unreadable file of Portolan with Consul's", async () => {
