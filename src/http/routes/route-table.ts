@@ -464,7 +464,7 @@ const sections = {
     },
     '/v1/internal/ui/summary': {
       GET: [
-        filteredBy(['node:read', 'service:read', 'agent:read'], 'each instance; containers need agent:read'),
+        filteredBy(['node:read', 'service:read'], 'each instance'),
         'Returns a [summary](#endpoints-of-the-web-ui) of all services and nodes.',
       ],
     },

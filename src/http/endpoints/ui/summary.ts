@@ -1,7 +1,7 @@
 /**
  * `/v1/internal/ui/summary`: returns one compact row per service and node of a datacenter, for lists of 10,000 entries.
  * If the servers lack the `Internal.Summary` RPC or the token cannot read everything, the agent computes the summary
- * from the readable records. The response also lists this host's containers.
+ * from the readable records.
  */
 import { runSliced, ShardedMap } from '../../../base/lib/index.ts';
 import {
@@ -16,8 +16,6 @@ import {
   summarizeNodeSliced,
   summarizeServiceSliced,
 } from '../../../base/model/index.ts';
-import { authorize } from '../../agent-acl-guards.ts';
-import type { RegistratorApi } from '../../agent-api.ts';
 import type { EndpointContext } from '../../endpoint-context.ts';
 import type { Endpoint } from '../../endpoint.ts';
 import { BodyCache } from '../../json/body-cache.ts';
@@ -32,30 +30,13 @@ export interface SummaryView {
   /** Sorted by name. */
   readonly Services: readonly ServiceSummary[];
   readonly Nodes: readonly NodeSummary[];
-  /**
-   * The containers of this host. Empty for another datacenter or without `agent:read`. A change to this list alone does
-   * not wake blocking queries.
-   */
-  readonly Containers: readonly ContainerName[];
-}
-
-interface ContainerName {
-  readonly Name: string;
-  readonly Node: string;
 }
 
 /**
  * Caches the encoded response body, keyed by the service list. That key works because the list remains the same object
  * until the catalog changes.
  */
-const bodies = new BodyCache<Lists>();
-const listsByServices = new WeakMap<readonly ServiceSummary[], Lists>();
-
-type Lists = Pick<SummaryView, 'Services' | 'Nodes' | 'Containers'>;
-type Summary = Omit<SummaryView, 'Containers'>;
-type Containers = SummaryView['Containers'];
-const noContainers: Containers = [];
-const containers = new WeakMap<RegistratorApi, { readonly index: number; readonly list: Containers }>();
+const bodies = new BodyCache<SummaryView['Services']>();
 
 export function summaryEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [{ pattern: '/v1/internal/ui/summary', methods: { GET: (request) => readSummary(api, request) } }];
@@ -73,37 +54,19 @@ async function readSummary(api: EndpointContext, request: ApiRequest): Promise<H
     }
   });
   const { Services, Nodes } = reply;
-  const Containers = await containersFor(api, request, options.query.Datacenter);
   // The body is indented only if the request has `?pretty`. The indentation that `-dev` enables by default is ignored,
   // because whitespace would be two thirds of the body.
   const pretty = request.query.has('pretty');
-  const known = listsByServices.get(Services);
-  const lists = known?.Containers === Containers ? known : { Services, Nodes, Containers };
-  listsByServices.set(Services, lists);
   const build = (): JsonBody | Promise<JsonBody> =>
-    listsBody(lists, { pretty, clock: api.clock, memory: request.memory });
-  return jsonBody(pretty ? build() : bodies.bodyOf(lists, build), metaHeaders(reply, null));
-}
-
-async function containersFor(api: EndpointContext, request: ApiRequest, datacenter: string): Promise<Containers> {
-  const { registrator, nodeName } = api.agent;
-  if (registrator === undefined || datacenter !== api.agent.datacenter) return noContainers;
-  const authorizer = await authorize(api, request);
-  if (authorizer?.may('agent:read', nodeName) === false) return noContainers;
-  const index = registrator.engines.reduce((sum, engine) => sum + engine.index, 0);
-  const cached = containers.get(registrator);
-  if (cached?.index === index) return cached.list;
-  const names = new Set(registrator.engines.flatMap((engine) => engine.containerNames()));
-  const list = Object.freeze([...names].sort().map((Name) => ({ Name, Node: nodeName })));
-  containers.set(registrator, { index, list });
-  return list;
+    listsBody({ Services, Nodes }, { pretty, clock: api.clock, memory: request.memory });
+  return jsonBody(pretty ? build() : bodies.bodyOf(Services, build), metaHeaders(reply, null));
 }
 
 async function summaryOfRecords(
   api: EndpointContext,
   query: ReadOptions['query'],
   signal: AbortSignal | undefined,
-): Promise<QueryMeta & Summary> {
+): Promise<QueryMeta & SummaryView> {
   // Only the first RPC waits for a change. The second RPC is sent without `MinQueryIndex`, so that it returns the
   // current data at once.
   const { Dump, ...meta } = await api.caller.call('Internal.NodeDump', query, signal);
@@ -112,7 +75,7 @@ async function summaryOfRecords(
   return { ...meta, ...(await runSliced(api.clock, summarize(instances, Dump))) };
 }
 
-function* summarize(all: readonly CheckServiceNode[], nodes: readonly NodeInfo[]): Generator<void, Summary> {
+function* summarize(all: readonly CheckServiceNode[], nodes: readonly NodeInfo[]): Generator<void, SummaryView> {
   const byName = new ShardedMap<string, CheckServiceNode[]>();
   for (const instance of all) {
     const list = byName.get(instance.Service.Service);

@@ -1,9 +1,7 @@
 // Tests `/v1/internal/ui/summary`, both with the Internal.Summary RPC and with the fallback that builds the summary
 // from the Internal.NodeDump and Internal.ServiceDump RPCs.
-import { afterEach, expect, test, vi } from 'vitest';
-import type { AgentAcl, RegistratorApi, SummaryView } from '../../../../src/http/index.ts';
+import { afterEach, expect, test } from 'vitest';
 import { CallError } from '../../../../src/base/model/index.ts';
-import type { Registrator } from '../../../../src/host/registrator/index.ts';
 import { service } from '../../cluster/state/helpers.ts';
 import { start, stopAll } from '../harness.ts';
 
@@ -17,7 +15,7 @@ test("the endpoint returns the servers' summary as compact JSON with its index",
   const lists = { Services: [{ Name: 'web', Instances: 2 }], Nodes: [{ Node: 'n1' }] };
   const { get, calls } = await start({ 'Internal.Summary': () => ({ ...meta, ...lists }) });
   const { status, headers, body } = await get('/v1/internal/ui/summary?dc=dc2&index=3&wait=5s');
-  expect([status, headers['X-Consul-Index'], JSON.parse(body)]).toEqual([200, '7', { ...lists, Containers: [] }]);
+  expect([status, headers['X-Consul-Index'], JSON.parse(body)]).toEqual([200, '7', lists]);
   expect(body).not.toContain('\n');
   expect(calls[0]?.request).toMatchObject({ Datacenter: 'dc2', MinQueryIndex: 3 });
 });
@@ -44,30 +42,6 @@ test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
     expect(calls.map(({ request }) => 'MinQueryIndex' in request)).toEqual([true, true, false]);
   },
 );
-
-test("the endpoint lists this host's containers for the local datacenter if the token has agent:read", async () => {
-  const names = ['work', 'shop'];
-  const engine = { index: 1, containerNames: () => names } as unknown as Registrator;
-  const registrator = { engines: [engine] } as unknown as RegistratorApi;
-  const may = vi.fn<(right: string) => boolean>(() => true);
-  const acl = { enabled: true, defaultToken: () => '', resolve: async () => ({ may }) } as unknown as AgentAcl;
-  const lists = { Services: [], Nodes: [] };
-  const { get } = await start({ 'Internal.Summary': () => ({ ...meta, ...lists }) }, {}, { registrator, acl });
-  const containers = async (query = ''): Promise<unknown> =>
-    (JSON.parse((await get(`/v1/internal/ui/summary${query}`)).body) as SummaryView).Containers;
-  const Node = 'n1';
-  expect(await containers()).toEqual([
-    { Name: 'shop', Node },
-    { Name: 'work', Node },
-  ]);
-  expect(await containers('?dc=dc2')).toEqual([]);
-  may.mockReturnValue(false);
-  expect(await containers()).toEqual([]);
-  may.mockReturnValue(true);
-  names.pop();
-  Object.assign(engine, { index: 2 });
-  expect(await containers()).toEqual([{ Name: 'work', Node }]);
-});
 
 test('an error other than a missing RPC method or an ACL denial is returned to the client without a fallback', async () => {
   const { get } = await start({
