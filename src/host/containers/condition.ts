@@ -13,7 +13,7 @@ import {
 } from '../../base/model/index.ts';
 import type { Inspection } from './inputs.ts';
 import type { RunHistory } from './ledger.ts';
-import { endedRunOf, isCompletedBatch, isFailedStart, settlingMs, stableRunMs } from './runs.ts';
+import { causeOfExit, endedRunOf, isCompletedBatch, isFailedStart, settlingMs, stableRunMs } from './runs.ts';
 
 interface Observation extends RunHistory {
   readonly container: Inspection;
@@ -60,9 +60,13 @@ export function assess(observation: Observation): ContainerVerdict {
   };
 }
 
-function exitOf({ container, lastCause: cause }: Observation): Pick<ContainerVerdict, 'exit'> {
-  const code = container.run?.exitCode ?? container.exitCode;
-  return code === undefined ? {} : { exit: { code, ...(cause && { cause }) } };
+function exitOf({ container, lastCause: cause, hadMemoryKill }: Observation): Pick<ContainerVerdict, 'exit'> {
+  const { run } = container;
+  const code = run?.exitCode ?? container.exitCode;
+  if (code === undefined) return {};
+  const wasOutOfMemory = run?.wasOutOfMemory ?? hadMemoryKill;
+  const causes = cause ? { cause } : { likelyCause: causeOfExit({ ...run, exitCode: code }) };
+  return { exit: { code, ...causes, ...(wasOutOfMemory && { wasOutOfMemory }) } };
 }
 
 /** A container that has never worked is excluded, because its deployment has failed and the retry must fail too. */

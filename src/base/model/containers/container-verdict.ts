@@ -20,7 +20,14 @@ export interface ContainerVerdict {
   /** Set if a deployed container has never passed its checks. That is unknown if it is older than the agent's process. */
   readonly hasNeverPassed?: boolean;
   /** How an exited container has ended. The cause is one of `ContainerExit`, and is omitted if the agent has not seen it. */
-  readonly exit?: { readonly code: number; readonly cause?: string };
+  readonly exit?: {
+    readonly code: number;
+    readonly cause?: string;
+    /** Set instead of `cause`. It follows from Docker's record, which cannot tell a stop from a kill or a finished job. */
+    readonly likelyCause?: string;
+    /** Set if the kernel has killed a process of that run, even if the container has ended for another reason. */
+    readonly wasOutOfMemory?: boolean;
+  };
   /** The recent kills for lack of memory in its current run, and the wall-clock time of the last one in ms. No fault. */
   readonly memoryKills?: { readonly count: number; readonly at: number };
 }

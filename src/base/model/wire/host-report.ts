@@ -75,7 +75,14 @@ export const reportedContainer = record<Omit<ReportedContainer, 'dependsOn'>>({
     record<Pick<ContainerVerdict, 'state' | 'fault' | 'exit' | 'memoryKills'>>({
       state: str,
       fault: optOmitEmpty(text<DeployedFault>()),
-      exit: optOmitNil(record<NonNullable<ContainerVerdict['exit']>>({ code: int, cause: optOmitEmpty(str) })),
+      exit: optOmitNil(
+        record<NonNullable<ContainerVerdict['exit']>>({
+          code: int,
+          cause: optOmitEmpty(str),
+          likelyCause: optOmitEmpty(str),
+          wasOutOfMemory: optOmitEmpty(bool),
+        }),
+      ),
       memoryKills: optOmitNil(record<NonNullable<ContainerVerdict['memoryKills']>>({ count: uint, at: timeMs })),
     }),
   ),

@@ -1,7 +1,7 @@
 /** Gives findings the evidence of their containers. A finding on another host gets the command that shows it there. */
 import type { DockerEngine } from '../../../base/interfaces/index.ts';
 import type { ListeningSockets } from '../../../base/lib/index.ts';
-import type { ReceivedHostReport } from '../../../base/model/index.ts';
+import { type ReceivedHostReport, runsCommand } from '../../../base/model/index.ts';
 import {
   type Finding,
   isSidecarNode,
@@ -14,7 +14,7 @@ import {
 } from '../../../views/index.ts';
 import type { Host } from '../../host-view/index.ts';
 import { stdinAdvice } from './closed-stdin.ts';
-import { describeEvidence, type StatedByFinding } from './describe-evidence.ts';
+import { describeEvidence, describeMemoryKill, type StatedByFinding } from './describe-evidence.ts';
 import { type ContainerEvidence, readEvidence, type Subject } from './read-evidence.ts';
 
 /** The findings that say that a container's program has failed. */
@@ -84,7 +84,7 @@ export async function collectEvidence(
     // A crashed container without a service is reported only as not running, with the advice to read its log.
     const isWanted = isFailing || showsLogs || mention.step?.shows === 'log';
     if (local !== undefined) subjects.set(mention, { id: local.id, name: container, isFailing, isWanted, sockets });
-    else if (node !== host?.name && isWanted) lines.set(mention, describeRemote(mention, reports));
+    else if (node !== host?.name) lines.set(mention, describeRemote(mention, isWanted, reports));
   }
   const evidence = await readEvidence([...subjects.values()], { openEngine, nowMs, readsSockets: isAboutName });
   for (const [index, [mention, subject]] of [...subjects].entries()) {
@@ -132,7 +132,7 @@ export function knownFrom({ log, healthcheck }: ContainerEvidence, showsLogs: bo
 function listCheckOutputs({ view }: Host, name: string): readonly string[] {
   return view.rows
     .flatMap(({ container, checks }) => (container?.name === name ? checks : []))
-    .filter(({ Type, Status }) => (Type === 'docker' || Type === 'script') && Status !== 'passing')
+    .filter((check) => runsCommand(check) && check.Status !== 'passing')
     .map(({ Output }) => Output);
 }
 
@@ -144,10 +144,17 @@ function describeUnexamined({ name, isFailing }: Subject): readonly string[] {
   return isFailing ? [`For the errors in its log, run: ${logsCommand(name)}`] : [];
 }
 
-/** A sidecar has no access to logs, and its findings name the ECS console. */
-function describeRemote(mention: Mention, reports: readonly ReceivedHostReport[]): readonly string[] {
+/** @param needsLog A sidecar has no access to logs, and its findings name the ECS console. */
+function describeRemote(
+  mention: Mention,
+  needsLog: boolean,
+  reports: readonly ReceivedHostReport[],
+): readonly string[] {
   const { node, container, services = [] } = mention;
-  const exit = reports.find((it) => it.node === node)?.exits.findLast((it) => it.container === container);
-  if (isSidecarNode(node) || (exit?.isRemoved === true && !exit.hasRestarted)) return [];
-  return [`For the errors in its log, run on ${node}: ${showLogsCommand(services[0] ?? container!)}`];
+  const { containers = [], exits = [] } = reports.find((it) => it.node === node) ?? {};
+  const { verdict } = containers.find(({ name }) => name === container) ?? {};
+  const ofMemory = verdict?.exit?.wasOutOfMemory ? describeMemoryKill(mention) : [];
+  const exit = exits.findLast((it) => it.container === container);
+  if (!needsLog || isSidecarNode(node) || (exit?.isRemoved === true && !exit.hasRestarted)) return ofMemory;
+  return [...ofMemory, `For the errors in its log, run on ${node}: ${showLogsCommand(services[0] ?? container!)}`];
 }

@@ -4,7 +4,7 @@
  */
 import type { AgentClient } from '../../../api-client/index.ts';
 import { isBroken } from '../../../base/model/index.ts';
-import { type DeploymentFacts, deploymentFactsOf } from '../../../host/registrator/index.ts';
+import type { RegistratorView } from '../../../http/index.ts';
 import { criticalFirst, faultFinding } from '../../../views/index.ts';
 import type { Host } from '../../host-view/index.ts';
 import { collectEvidence, type Mention } from './add-evidence.ts';
@@ -34,7 +34,7 @@ export async function diagnoseContainers(
   const others = named.filter((it) => !registered.includes(it));
   const [followed, own] = await Promise.all([
     followServices(agent, host, registered, options),
-    judgeOthers(others, host, options),
+    judgeOthers(agent, others, host, options),
   ]);
 
   const ofCalls = followed.calls.flatMap((call) => call.findings);
@@ -73,22 +73,23 @@ export async function diagnoseContainers(
   };
 }
 
+/** The agent's list has only the exit code of a stopped container, so the agent is asked to inspect this host's containers. */
 async function judgeOthers(
+  agent: AgentClient,
   others: readonly NamedContainer[],
   host: Host,
-  { openEngine, system }: TraceOptions,
+  { system }: TraceOptions,
 ): Promise<ReadonlyMap<NamedContainer, OwnVerdict>> {
   const local = others.filter(({ report }) => report.node === host.name).slice(0, inspectedMax);
-  const engine = local.length === 0 ? undefined : await openEngine().catch(() => undefined);
-  const signal = AbortSignal.timeout(inspectTimeoutMs);
-  const { 'registrator.labelNamespace': namespace = 'portolan' } = host.settings;
-  const readRun = async (named: NamedContainer): Promise<DeploymentFacts | undefined> => {
-    if (!local.includes(named)) return undefined;
-    const inspect = await engine?.inspectContainer(named.container.id, signal).catch(() => undefined);
-    return inspect && deploymentFactsOf(inspect, namespace as string);
+  const judge = async (named: NamedContainer): Promise<readonly [NamedContainer, OwnVerdict]> => {
+    const path = `/v1/agent/registrator/${named.container.name}`;
+    const view = local.includes(named)
+      ? await agent.json<RegistratorView>('GET', path, { timeoutMs: inspectTimeoutMs }).catch(() => undefined)
+      : undefined;
+    const container = view?.engines.flatMap((it) => it.containers).find(({ id }) => id === named.container.id);
+    return [named, judgeUnregistered({ ...named, ...(container && { container }) }, system.clock.wallMs())];
   };
-  const runs = await Promise.all(others.map(readRun));
-  return new Map(others.map((named, index) => [named, judgeUnregistered(named, runs[index], system.clock.wallMs())]));
+  return new Map(await Promise.all(others.map(judge)));
 }
 
 const hasFault = ({ container: { verdict } }: NamedContainer): boolean => verdict !== undefined && isBroken(verdict);

@@ -67,12 +67,14 @@ function statesOutOfMemory(finding: StatedByFinding): boolean {
   return isImplied || statesFact(finding, 'out-of-memory') || quotedOutputOf(finding).includes('out of memory');
 }
 
+export const describeMemoryKill = (finding: StatedByFinding): readonly string[] =>
+  statesOutOfMemory(finding)
+    ? []
+    : ['The kernel has killed one of its processes for lack of memory since its last start.'];
+
 function describeState({ state }: ContainerEvidence, { finding }: Wording): readonly string[] {
   // Docker remembers this across a restart of the agent, and for a container without services.
-  if (state?.OOMKilled === true)
-    return statesOutOfMemory(finding)
-      ? []
-      : ['The kernel has killed one of its processes for lack of memory since its last start.'];
+  if (state?.OOMKilled === true) return describeMemoryKill(finding);
   const exitCode = state?.ExitCode ?? 0;
   const fault = Object.entries(faultSignals).find(
     ([name]) => constants.signals[name as keyof typeof faultSignals] === signalOfExit(exitCode),

@@ -1,16 +1,12 @@
 /** Finds the containers that a user means by a name from `docker ps` or from a Compose file. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import {
-  mayBelongTo,
-  readServiceMeta,
-  type ReceivedHostReport,
-  type ReportedContainer,
-} from '../../../base/model/index.ts';
+import { mayBelongTo, readServiceMeta, type ReceivedHostReport } from '../../../base/model/index.ts';
+import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import { fetchName, listServiceNames } from '../../cluster-view/index.ts';
 import { type Host, ownReport, replicasOf } from '../../host-view/index.ts';
 
 export interface NamedContainer {
-  readonly container: ReportedContainer;
+  readonly container: ContainerExplanation;
   /** The report of its host. That of this host is complete. */
   readonly report: ReceivedHostReport;
 }

@@ -59,6 +59,8 @@ export interface ContainerExplanation extends ReportedContainer {
   readonly reportedState?: ReportedState;
   /** Undefined unless `portolan deploy` has created the container. */
   readonly deployment?: DeploymentFacts;
+  /** Whether a container that has exited may be a job. It is undefined unless the container was inspected. */
+  readonly mayComplete?: boolean;
   /** Set if `SERVICE_IGNORE` or `-explicit` excludes the whole container. */
   readonly isIgnored?: true;
 }
@@ -197,6 +199,7 @@ export function explainMapping(
     ...dependenciesOf(state?.Status, labelsOf(inspect)),
     run,
     ...(isDeployed(labelsOf(inspect)) && { deployment: deploymentFactsOf(inspect, labelNamespace) }),
+    ...(state?.Status === 'exited' && { mayComplete: deploymentFactsOf(inspect, labelNamespace).mayComplete }),
     ...ecsOf(labelsOf(inspect)),
     services: (mapping?.services ?? []).map(({ id, definition, port, decisions }) => ({
       id,

@@ -48,6 +48,8 @@ export function ContainerRun({
     needsInspection ? `/v1/agent/registrator/${encodeURIComponent(name)}` : undefined,
   ).data?.engines[0]?.containers[0];
   const exit = lastExitOf(name, inspected ?? listed, history);
+  const hasFailed =
+    exit?.startError !== undefined || isFailedExit(exit?.cause ?? (inspected ?? listed)?.verdict?.exit?.likelyCause);
   const hasLog = exists && exit?.startError === undefined;
   const memoryKills = listed?.verdict?.memoryKills;
   const showsCommand = !isLocal || isFailing || exit !== undefined || memoryKills !== undefined;
@@ -67,7 +69,7 @@ export function ContainerRun({
         </div>
       )}
       {hasLog && showsCommand && <LogsCommand container={name} node={node} />}
-      {(isFailing || (exists && hasFailed(exit))) && (
+      {(isFailing || (exists && hasFailed)) && (
         <section>
           <h3>Find the cause</h3>
           <CliCommand node={node} command={commandLine('portolan doctor', {}, [name], { '-show-logs': isLocal })} />
@@ -78,10 +80,6 @@ export function ContainerRun({
   );
 }
 
-/** The cause is unknown if the container has exited before the agent started. */
-const hasFailed = ({ cause, exitCode = 0 }: Partial<LastExit> = {}): boolean =>
-  cause === undefined ? exitCode !== 0 : isFailedExit(cause);
-
 function ExitFacts({ exit }: { readonly exit: LastExit }): JSX.Element {
   const { exitCode, at, cause, restarts, startError, wasOutOfMemory } = exit;
   // A later version may report further causes.
@@ -89,7 +87,7 @@ function ExitFacts({ exit }: { readonly exit: LastExit }): JSX.Element {
   const facts = [
     ['Error', startError],
     ['Exit code', exitCode !== undefined && `${exitCode}${causeText === undefined ? '' : ` (${causeText})`}`],
-    ['Memory', wasOutOfMemory && cause === undefined && 'the kernel has killed a process'],
+    ['Memory', wasOutOfMemory && cause !== 'out-of-memory' && 'the kernel has killed a process'],
     ['Time', at !== undefined && `${clock(at)} (${age(at)} ago)`],
     ['Restarts', restarts !== undefined && String(restarts)],
   ] as const;

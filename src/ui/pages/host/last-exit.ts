@@ -46,6 +46,6 @@ export function lastExitOf(
   const exitCode = ended?.exitCode ?? seen?.exitCode ?? verdict?.exit?.code ?? container?.exitCode;
   const at = run?.exitedMs || seen?.at;
   if (exitCode === undefined && at === undefined) return undefined;
-  const wasOutOfMemory = !isUp && container?.run?.wasOutOfMemory === true;
+  const wasOutOfMemory = verdict?.exit?.wasOutOfMemory ?? (!isUp && container?.run?.wasOutOfMemory);
   return { exitCode, at, cause: seen?.cause, restarts, startError, ...(wasOutOfMemory && { wasOutOfMemory }) };
 }

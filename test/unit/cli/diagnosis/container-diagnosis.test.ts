@@ -133,12 +133,9 @@ describe('a container that has ended and never had a service', () => {
     expect(output.includes('stdin_open: true'), output).toBe(hasAdvice);
   });
 
-  test("without Docker, the agent's record decides, and the output says what was not checked", async () => {
-    const job = await ended({}, finish, { hasDocker: false });
-    expect([job.hasFailed, job.output]).toEqual([
-      false,
-      expect.stringContaining('Whether it publishes a port was not checked'),
-    ]);
+  test("without Docker, the agent's record decides", async () => {
+    expect((await ended({}, finish, { hasDocker: false })).hasFailed).toBe(false);
+    expect((await ended(published, finish, { hasDocker: false })).output).toContain('although it has a port');
     expect((await ended({}, stop, { hasDocker: false })).hasFailed).toBe(true);
     expect((await ended({}, crash, { hasDocker: false })).hasFailed).toBe(true);
   });
