@@ -3,14 +3,12 @@ import {
   type DetailedCheck,
   detailedCheckOf,
   type HealthCheck,
+  type ReceivedHostReport,
   type ReportedCheck,
   withOwnResult,
 } from '../base/model/index.ts';
 
-interface CheckReport {
-  readonly node: string;
-  readonly checks?: readonly ReportedCheck[] | undefined;
-}
+type CheckReport = Pick<ReceivedHostReport, 'node' | 'checks'>;
 
 /** @param reported The `checks` of the node's report, or of its `/v1/agent/registrator`. */
 export function withCheckDetails(

@@ -21,17 +21,13 @@ const quotedLinesMax = 3;
 type DescribedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Output' | 'Type'> &
   Partial<Pick<DetailedCheck, 'Status' | 'hasResult' | 'isStarting' | 'advice'>>;
 
-const isMirroredHealth = (check: DescribedCheck): boolean =>
-  checkTypeName(check) === '' && check.CheckID.endsWith(':health');
-
-/** Returns what the check's command has printed, or undefined if the check runs no command. */
-function commandOutputOf(check: DescribedCheck): string | undefined {
-  return runsCommand(check) || isMirroredHealth(check) ? check.Output : undefined;
-}
+/** Returns whether the output is what a command or a HEALTHCHECK has printed. */
+const isPrinted = (check: DescribedCheck): boolean =>
+  runsCommand(check) || (checkTypeName(check) === '' && check.CheckID.endsWith(':health'));
 
 /** Returns the first line or the HTTP status of a check's output, or says what kind of check it is if it has no output. */
 export function firstLineOf(check: DescribedCheck): string {
-  const output = commandOutputOf(check) ?? check.Output;
+  const { Output: output } = check;
   const http = httpStatusIn(output);
   if (http !== undefined) return http;
   if (isTcpSuccessOutput(output)) return 'TCP connection succeeded';
@@ -51,10 +47,8 @@ export function summarizeOutput(check: DescribedCheck): string {
     if (!awaitsResult(check)) return 'no output';
     return check.Type === 'ttl' ? 'the TTL check has not been reported as passing' : 'no output yet';
   }
-  const printed = commandOutputOf(check);
-  if (printed === undefined || httpStatusIn(output) !== undefined || isTcpSuccessOutput(output))
-    return firstLineOf(check);
-  const line = status === 'passing' && !check.isStarting ? listMessages(printed)[0] : findCauseLine(printed);
+  if (!isPrinted(check) || httpStatusIn(output) !== undefined || isTcpSuccessOutput(output)) return firstLineOf(check);
+  const line = status === 'passing' && !check.isStarting ? listMessages(output)[0] : findCauseLine(output);
   return line ? shortenMiddle(line.trim(), summaryLengthMax) : describeSilentCheck(check);
 }
 
@@ -80,7 +74,7 @@ export function quoteOutput(check: DescribedCheck): string {
 /** The body of a health endpoint often names the part that has failed. A web page is omitted. */
 function describeResponse(check: DescribedCheck): string | undefined {
   const { Output: output } = check;
-  if (!isHttpResponseOutput(output) || commandOutputOf(check) !== undefined) return undefined;
+  if (!isHttpResponseOutput(output) || isPrinted(check)) return undefined;
   const request = httpRequestIn(output);
   const body = httpBodyIn(output);
   const cause = body.includes('</') ? '' : findCauseLine(body);
@@ -89,9 +83,8 @@ function describeResponse(check: DescribedCheck): string | undefined {
 }
 
 function describeOutput(check: DescribedCheck): string {
-  const printed = commandOutputOf(check);
-  if (printed === undefined)
-    return check.Output.trim() === '' || check.advice !== undefined ? summarizeOutput(check) : check.Output;
+  const { Output: printed, advice } = check;
+  if (!isPrinted(check)) return printed.trim() === '' || advice !== undefined ? summarizeOutput(check) : printed;
   const messages = listMessages(printed);
   const isShort = messages.length > 0 && messages.length <= quotedLinesMax && findTimeoutNote(printed) === undefined;
   return isShort ? messages.join('\n') : findCauseLine(printed) || summarizeOutput(check);

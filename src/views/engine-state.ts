@@ -16,6 +16,10 @@ export function listEngineErrors({ engines }: Pick<RegistratorView, 'engines'>):
   return errors;
 }
 
+/** Returns whether the agent reads its containers from the metadata of its ECS task. */
+export const isTaskSidecar = ({ engines }: Pick<RegistratorView, 'engines'>): boolean =>
+  engines.some(({ status }) => status.engine.name === ecsTaskEndpoint);
+
 /**
  * Returns whether the agent runs without an engine: it has never reached one, and its configuration requires none. An
  * engine that was lost, or that `-registrator` asks for, is a failure instead.

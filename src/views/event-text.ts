@@ -44,9 +44,9 @@ const isHarmlessPortWait = ({ check = '' }: TimelineEvent): boolean =>
   (portWaitNamed(check) ?? 'failing') !== 'failing';
 
 function describeResult(event: TimelineEvent): string {
-  const { from, to, hadResult, wasStarting, isStarting } = event;
+  const { from, to, hadResult, isStarting } = event;
   if (isStarting) return 'is in the start period of its HEALTHCHECK';
-  const isFirst = hadResult === false || wasStarting === true || isHarmlessPortWait(event);
+  const isFirst = hadResult === false || isHarmlessPortWait(event);
   return isFirst ? `had its first check result: ${to}` : `changed from ${from} to ${to}`;
 }
 
@@ -86,12 +86,12 @@ export function withoutRepetitions(events: readonly TimelineEvent[]): readonly T
  * ends a failure, and the container's own events say what the check of its state repeats.
  */
 export function isListedEvent(event: TimelineEvent): boolean {
-  const { check = '', from, to, hasResult = true, hadResult = true, isStarting, wasStarting, isStateCheck } = event;
+  const { check = '', from, to, hasResult = true, hadResult = true, isStarting, isStateCheck } = event;
   const wait = portWaitNamed(check);
   if (wait !== undefined) return wait === 'failing';
   if (isStateCheck || (isStarting && from === to)) return false;
   const fails = (status = 'passing'): boolean => status !== 'passing';
-  return !isCheckEvent(event) || (fails(to) && hasResult && !isStarting) || (fails(from) && hadResult && !wasStarting);
+  return !isCheckEvent(event) || (fails(to) && hasResult && !isStarting) || (fails(from) && hadResult);
 }
 
 /** Moves the exits that the agent has learned of later to their own time. */

@@ -5,30 +5,23 @@ import { redactUrl, redactUrls } from '../../base/lib/index.ts';
 import {
   type AgentProblem,
   type ContainerExit,
-  type DeployedContainer,
   type HostReport,
   hostReportBytesMax,
   isNotableCheck,
   lastServiceChanges,
-  needsAttention,
   type ReportedCheck,
-  type ReportedContainer,
   type TimelineEvent,
 } from '../../base/model/index.ts';
-import { deployedContainer, hostReport, reportedContainer } from '../../base/model/wire/index.ts';
+import { hostReport } from '../../base/model/wire/index.ts';
 import { type ContainerExplanation, packDecisions } from '../../host/registrator/index.ts';
 import type { DeployedContainers } from '../deployed/deployed-containers.ts';
 import type { ContainerList } from './container-list.ts';
-import { checksThatFit } from './report-checks.ts';
+import { checksThatFit, containersThatFit, deployedThatFit, withoutDecisions } from './report-limits.ts';
 
 /** The maximum number of problems. The agent lists the most fundamental ones first. */
 const problemsMax = 20;
 /** The maximum number of service changes. The most recent ones are kept. */
 const changesMax = 500;
-/** The maximum number of stopped containers, because an engine may have thousands. */
-const stoppedMax = 50;
-/** The part of the report for the state of deployed containers, in bytes. It is enough for about 350. */
-const deployedBytesMax = 96 * 1024;
 /** The part of the report for checks that do not pass, in bytes. The passing ones get what the containers leave. */
 const notableChecksBytesMax = 64 * 1024;
 /** The size of the field for the checks without its items, in bytes. */
@@ -104,42 +97,4 @@ async function listContainers(
     if (!(error instanceof EngineError)) throw error;
     return failed(error.message);
   }
-}
-
-/** Prefers the containers that have a fault. */
-function deployedThatFit(containers: readonly DeployedContainer[]): readonly DeployedContainer[] {
-  let freeBytes = deployedBytesMax;
-  return containers
-    .toSorted((a, b) => Number(a.fault === undefined) - Number(b.fault === undefined))
-    .filter((container) => (freeBytes -= encodeShape(deployedContainer, container).length) >= 0);
-}
-
-/** Prefers the containers that need attention, and then those with services. */
-function containersThatFit(
-  containers: readonly ReportedContainer[],
-  bytes: number,
-): { readonly kept: readonly ReportedContainer[]; readonly freeBytes: number } {
-  const stoppedRank = 3;
-  const rankOf = (container: ReportedContainer): number => {
-    if (needsAttention(container)) return 0;
-    if (container.services.length > 0) return 1;
-    return container.startedAt === '' ? stoppedRank : 2;
-  };
-  const kept: ReportedContainer[] = [];
-  // The header of a list with many items is longer than that of the empty list.
-  const listHeaderBytes = 4;
-  let freeBytes = bytes - listHeaderBytes;
-  let stopped = 0;
-  for (const container of containers.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    if (rankOf(container) === stoppedRank && ++stopped > stoppedMax) break;
-    const size = encodeShape(reportedContainer, withoutDecisions(container)).length;
-    if (size > freeBytes) continue;
-    freeBytes -= size;
-    kept.push(container);
-  }
-  return { kept, freeBytes };
-}
-
-function withoutDecisions(container: ReportedContainer): ReportedContainer {
-  return { ...container, services: container.services.map((service) => ({ ...service, decisions: [] })) };
 }

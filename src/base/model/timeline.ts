@@ -79,12 +79,11 @@ export interface TimelineEvent {
   readonly to?: string;
   readonly output?: string;
   readonly previousOutput?: string;
-  /** Set if the check has no result in its new state, or had none in its old one. */
+  /** Set if the check has no result in its new state, or had none in its old one. A probe of the start period counts as none. */
   readonly hasResult?: false;
   readonly hadResult?: false;
-  /** Set if the check mirrors a HEALTHCHECK that is starting in its new state, or was in its old one. */
+  /** Set if the check mirrors a HEALTHCHECK that is starting. */
   readonly isStarting?: true;
-  readonly wasStarting?: true;
   /** Set for the check that reports the container's state. */
   readonly isStateCheck?: true;
   /** Set for `check-set` if the check was registered with its service. */

@@ -127,19 +127,18 @@ export function clusterPage(cluster: Cluster, options: RenderOptions): readonly 
     const { head, rows } = drawHostTable(view, options);
     const omitted = report?.omittedContainers ?? 0;
     const findings = current === undefined ? [] : criticalFirst(hostFindings(current, options.nowMs, hasSuccessor));
+    const paragraphs = (isHistory?: true): readonly Line[] =>
+      findingParagraphs(
+        findings.filter((it) => it.isHistory === isHistory),
+        width,
+      );
     return [
       heading(host),
       ...problemParagraphs(current?.problems ?? [], width).slice(0, -1),
-      ...findingParagraphs(
-        findings.filter(({ isHistory }) => !isHistory),
-        width,
-      ),
+      ...paragraphs(),
       ...(rows.length === 0 ? [] : [head, ...rows.map(({ line }) => line)]),
       ...(isDown ? [] : [...deployedParagraph(view, width), ...warningsOfIgnored(view, width)]),
-      ...findingParagraphs(
-        findings.filter(({ isHistory }) => isHistory),
-        width,
-      ),
+      ...paragraphs(true),
       ...(omitted > 0 ? [[styled(`The report omits ${count(omitted, 'container')}.`, 'dim')]] : []),
     ];
   });

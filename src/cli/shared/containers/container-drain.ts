@@ -2,6 +2,7 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import {
+  type CheckServiceNode,
   drainReason,
   type NodeService,
   obsoleteDrainIn,
@@ -26,16 +27,10 @@ import {
   maintenanceReasonOf,
   setMaintenance,
 } from '../services/maintenance.ts';
-import {
-  countInstances,
-  type HealthEntry,
-  isDiscoverable,
-  pollUntilClear,
-  readInstances,
-} from '../services/service-health.ts';
+import { countInstances, isDiscoverable, pollUntilClear, readInstances } from '../services/service-health.ts';
 
 /** The instances of the containers' services on all hosts, by service name. */
-export type Instances = ReadonlyMap<string, readonly HealthEntry[]>;
+export type Instances = ReadonlyMap<string, readonly CheckServiceNode[]>;
 
 interface ContainerDrainDeps {
   readonly agent: AgentClient;
@@ -167,7 +162,7 @@ export class ContainerDrain {
   }
 
   /** Omits the services whose port the containers do not use, because the drain takes no instance from them. */
-  #withoutUnusedPorts(instances: Instances): readonly (readonly [string, readonly HealthEntry[]])[] {
+  #withoutUnusedPorts(instances: Instances): readonly (readonly [string, readonly CheckServiceNode[]])[] {
     return [...instances].filter(([, all]) => {
       const own = all.filter((each) => this.#isOwn(each));
       return own.length === 0 || own.some(({ Checks }) => portWaitIn(Checks) !== 'unused');
@@ -175,7 +170,7 @@ export class ContainerDrain {
   }
 
   /** Instances are identified by container ID, because service IDs are unique only within one node. */
-  #isOwn({ Service }: HealthEntry): boolean {
+  #isOwn({ Service }: CheckServiceNode): boolean {
     return this.#containers.some(({ id }) => containerOf(Service).startsWith(id));
   }
 
@@ -207,7 +202,7 @@ export class ContainerDrain {
     findObstacle?: (instances: Instances, signal: AbortSignal) => Promise<string | undefined>,
   ): Promise<Instances> {
     const { agent, clock, timeoutMs } = this.#deps;
-    const instances = new Map<string, readonly HealthEntry[]>();
+    const instances = new Map<string, readonly CheckServiceNode[]>();
     const problem = await pollUntilClear(clock, timeoutMs, async (signal) => {
       for (const name of new Set(this.#services.map(({ Service }) => Service))) {
         instances.set(name, await readInstances(agent, name, signal));

@@ -2,6 +2,8 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import {
   awaitsResult,
+  type CheckServiceNode,
+  type HealthCheck,
   type NodeService,
   portWaitIn,
   readServiceMeta,
@@ -17,11 +19,13 @@ import {
   findContainerServices,
   listAgentServices,
 } from './container-service-lookup.ts';
-import { countInstances, type HealthEntry, readInstances } from './service-health.ts';
+import { countInstances, readInstances } from './service-health.ts';
 
-type Check = HealthEntry['Checks'][number];
-
-export function serviceObstacle(name: string, instances: readonly HealthEntry[], minimum: number): string | undefined {
+export function serviceObstacle(
+  name: string,
+  instances: readonly CheckServiceNode[],
+  minimum: number,
+): string | undefined {
   if (instances.length === 0) return `the service ${name} is not registered, or the ACL token cannot read it`;
   const passing = countInstances(instances.filter((each) => blockingCheckOf(each) === undefined));
   if (passing >= minimum) return undefined;
@@ -34,7 +38,7 @@ export function serviceObstacle(name: string, instances: readonly HealthEntry[],
 export async function explainServiceObstacle(
   agent: AgentClient,
   name: string,
-  instances: readonly HealthEntry[],
+  instances: readonly CheckServiceNode[],
   minimum: number,
 ): Promise<string | undefined> {
   const isFailing = instances.some((each) => blockingCheckOf(each) !== undefined);
@@ -75,7 +79,7 @@ export async function registrationObstacle(
 
 /** A check label without a port also applies to an unused one, such as that of a debugger. */
 function unusedPortHint(
-  check: Check,
+  check: HealthCheck,
   failing: Pick<NodeService, 'Meta'>,
   all: readonly Pick<NodeService, 'Meta'>[],
 ): string {
@@ -85,7 +89,7 @@ function unusedPortHint(
   return `. If port ${port} is unused, name another one in the check's label, as in SERVICE_${other}_CHECK_HTTP.`;
 }
 
-function blockingCheckOf({ Service, Checks }: HealthEntry, acceptsWarning = false): Check | undefined {
+function blockingCheckOf({ Service, Checks }: CheckServiceNode, acceptsWarning = false): HealthCheck | undefined {
   // An alias check or a command would not name a closed port as the cause.
   const ordered = portWaitIn(Checks) === undefined ? Checks : sortChecks(Checks);
   return (
@@ -94,7 +98,7 @@ function blockingCheckOf({ Service, Checks }: HealthEntry, acceptsWarning = fals
   );
 }
 
-function describeCheck({ Node, Service }: HealthEntry, check: Check): string {
+function describeCheck({ Node, Service }: CheckServiceNode, check: HealthCheck): string {
   const placeholder = awaitsResult(check) ? 'no output yet' : 'no output';
   const detail = check.Output === '' ? check.Notes || placeholder : summarizeOutput(check);
   return `${Service.ID} on ${Node.Node}: the check "${check.Name}" is ${check.Status}: ${detail}`;

@@ -1,6 +1,6 @@
 /** Looks on all hosts for the tasks with which ECS has replaced the failed tasks of this host. */
 import type { AgentClient } from '../../../api-client/index.ts';
-import type { HostReport, HostReportsView } from '../../../base/model/index.ts';
+import { type HostReport, type HostReportsView, isFailedExit } from '../../../base/model/index.ts';
 import type { RegistratorView } from '../../../http/index.ts';
 import { isExitOfTask } from '../../../views/index.ts';
 
@@ -16,7 +16,7 @@ export async function fetchReplacementReports(
 ): Promise<readonly HostReport[]> {
   const containers = registrator?.engines.flatMap((engine) => engine.containers) ?? [];
   const names = (registrator?.exits ?? [])
-    .filter((exit) => exit.cause !== 'stopped' && exit.cause !== 'finished' && isExitOfTask(exit, containers))
+    .filter((exit) => isFailedExit(exit.cause) && isExitOfTask(exit, containers))
     .flatMap(({ services }) => services.slice(0, 1));
   const read = async (name: string): Promise<readonly HostReport[]> =>
     (await agent.json<HostReportsView>('GET', '/v1/internal/ui/hosts', { query: { name }, timeoutMs })).hosts;

@@ -2,7 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
 import { type Clock, sleep } from '../../../base/interfaces/index.ts';
 import { messageOf } from '../../../base/lib/index.ts';
-import type { HealthCheck, NodeService } from '../../../base/model/index.ts';
+import type { CheckServiceNode } from '../../../base/model/index.ts';
 import { CliError } from '../../command.ts';
 import { containerOf } from './container-service-lookup.ts';
 
@@ -11,23 +11,21 @@ const pollMs = 250;
 /** The minimum time that an attempt gets, in ms, so that a short timeout still yields the reason. */
 const attemptMsMin = 5_000;
 
-export interface HealthEntry {
-  readonly Node: { readonly Node: string; readonly Address: string };
-  readonly Service: NodeService;
-  readonly Checks: readonly HealthCheck[];
-}
-
 /** Reads from the leader, because a script acts on the result and an agent's own copy may lag. */
-export function readInstances(agent: AgentClient, name: string, signal: AbortSignal): Promise<readonly HealthEntry[]> {
+export function readInstances(
+  agent: AgentClient,
+  name: string,
+  signal: AbortSignal,
+): Promise<readonly CheckServiceNode[]> {
   return agent.json('GET', `/v1/health/service/${name}`, { query: { consistent: true }, signal });
 }
 
-export function isDiscoverable({ Checks }: HealthEntry): boolean {
+export function isDiscoverable({ Checks }: CheckServiceNode): boolean {
   return Checks.every(({ Status }) => Status !== 'critical');
 }
 
 /** Counts instances. A container that publishes its port twice counts once, because both instances end together. */
-export function countInstances(entries: readonly HealthEntry[]): number {
+export function countInstances(entries: readonly CheckServiceNode[]): number {
   return new Set(entries.map(({ Node, Service }) => `${Node.Node}/${containerOf(Service) || Service.ID}`)).size;
 }
 

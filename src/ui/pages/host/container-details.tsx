@@ -44,16 +44,15 @@ interface HostProps {
 export function ContainerDetails({ line, ...host }: HostProps & { readonly line: HostItem }): JSX.Element {
   const { node, history } = host;
   const { container, isFailing } = line;
-  const back = <Back node={node} />;
   const run = container && <ContainerRun {...host} name={container.name} container={container} isFailing={isFailing} />;
-  if (line.failure !== undefined) return <Failure line={line} back={back} run={run} />;
-  if (line.skipped !== undefined) return <NotRegistered line={line} node={node} back={back} run={run} />;
+  if (line.failure !== undefined) return <Failure line={line} node={node} run={run} />;
+  if (line.skipped !== undefined) return <NotRegistered line={line} node={node} run={run} />;
   const service = line.service!;
   const { name } = service;
   return (
     <>
       <div>
-        {back}
+        <Back node={node} />
         <h2 class="service-name">{name}</h2>
         <p>
           <StatusIcon state={shownStateOf(line.health)} /> <HealthLabel {...line.health} />{' '}
@@ -63,9 +62,9 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
             </span>
           )}
         </p>
-        {line.container !== undefined && (
+        {container !== undefined && (
           <p class="muted">
-            Container {line.container.name}, image {line.container.image}
+            Container {container.name}, image {container.image}
           </p>
         )}
         {line.flaps > 0 && (
@@ -195,18 +194,19 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
   );
 }
 
-function Failure(props: {
+interface PanelProps {
   readonly line: HostRow;
-  readonly back: JSX.Element;
+  readonly node: string;
   readonly run: JSX.Element | undefined;
-}): JSX.Element {
-  const { line, back, run } = props;
+}
+
+function Failure({ line, node, run }: PanelProps): JSX.Element {
   const { name, label } = line.failure!;
   const { absentServices = [] } = line;
   return (
     <>
       <div>
-        {back}
+        <Back node={node} />
         <h2>{name}</h2>
         <p>
           <StatusIcon state="critical" /> <b class="crit">The container {label}.</b>
@@ -223,19 +223,13 @@ function Failure(props: {
   );
 }
 
-function NotRegistered(props: {
-  readonly line: HostRow;
-  readonly node: string;
-  readonly back: JSX.Element;
-  readonly run: JSX.Element | undefined;
-}): JSX.Element {
-  const { line, node, back, run } = props;
+function NotRegistered({ line, node, run }: PanelProps): JSX.Element {
   const container = line.container!;
   const { reason, hint, set } = line.skipped!;
   return (
     <>
       <div>
-        {back}
+        <Back node={node} />
         <h2>{container.name}</h2>
         <p>
           <StatusIcon state="none" /> <b>not registered</b>{' '}

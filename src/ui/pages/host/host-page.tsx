@@ -1,6 +1,6 @@
 /** The page for the agent's own host, with its containers, their services and the reasons for each registration. */
 import type { JSX } from 'preact';
-import { hostFindings, runsWithoutEngine } from '../../../views/index.ts';
+import { hostFindings, isTaskSidecar, listEngineErrors, runsWithoutEngine } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
 import { FindingList } from '../catalog/finding-list.tsx';
@@ -9,7 +9,7 @@ import { ContainerList } from './container-list.tsx';
 import { EmptyHost } from './empty-host.tsx';
 import { EmptyTask } from './empty-task.tsx';
 import { EmptyWithoutEngine } from './empty-without-engine.tsx';
-import { EngineFacts, HostTitle, isEngineDown, isTaskSidecar } from './host-title.tsx';
+import { EngineFacts, HostTitle } from './host-title.tsx';
 import { containersWithoutRow, OtherContainers } from './other-containers.tsx';
 import { type Host, useHost } from './use-host.ts';
 
@@ -52,7 +52,7 @@ function Containers(props: { readonly node: string; readonly selected: string; r
     );
   if (items.length === 0 && selected === '' && !isServiceWanted) {
     if (isWithoutEngine) return <EmptyWithoutEngine title={title} />;
-    if (isEngineDown(registrator)) return title;
+    if (listEngineErrors(registrator).length > 0) return title;
     if (isTaskSidecar(registrator)) return <EmptyTask title={title} />;
     const { ipv4, ipv6 } = registrator.hostAddress;
     return (

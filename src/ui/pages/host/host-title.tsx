@@ -2,9 +2,9 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RegistratorView } from '../../../http/index.ts';
-import { ecsTaskEndpoint } from '../../../base/interfaces/index.ts';
 import {
   type HostView,
+  isTaskSidecar,
   leadingProblemOf,
   listEngineErrors,
   runsWithoutEngine,
@@ -12,15 +12,6 @@ import {
 } from '../../../views/index.ts';
 import { announceThrottled } from '../../components/live-region.tsx';
 import { stateClasses } from '../../components/status-icon.tsx';
-
-/** Returns whether the agent reads its containers from the metadata of its ECS task. */
-export function isTaskSidecar({ engines }: RegistratorView): boolean {
-  return engines.some(({ status }) => status.engine.name === ecsTaskEndpoint);
-}
-
-export function isEngineDown({ engines }: RegistratorView): boolean {
-  return engines.some(({ status, error }) => status.engine.state !== 'up' || error !== undefined);
-}
 
 export function HostTitle(props: {
   readonly node: string;
@@ -30,7 +21,7 @@ export function HostTitle(props: {
 }): JSX.Element {
   const { node, registrator, view, children } = props;
   const hasEngine = !runsWithoutEngine(registrator);
-  const summary = summarizeHost(view, hasEngine, hasEngine && isEngineDown(registrator));
+  const summary = summarizeHost(view, hasEngine, hasEngine && listEngineErrors(registrator).length > 0);
   useEffect(() => announceThrottled(summary), [summary]);
   return (
     <div class="title">

@@ -36,28 +36,22 @@ export interface Lane {
  * @param exits They name the services of a container that has crashed before the first event.
  */
 export function lanesOf(events: readonly TimelineEvent[], exits: readonly ContainerExit[] = []): readonly Lane[] {
-  const runs = groupBy(
-    events.filter(({ kind }) => kind === 'started' || kind === 'ended'),
-    ({ container }) => container,
-  );
-  const ofServices = serviceLanes(events).map(({ containers, ...lane }) => ({
-    ...lane,
-    ...failuresOf(containers.flatMap((name) => runs.get(name) ?? [])),
-  }));
-  const withService = new Set(events.flatMap(({ serviceId, container }) => (serviceId === '' ? [] : container)));
-  const ofContainers = [...runs]
-    .filter(([name, own]) => !withService.has(name) && own.some(marksFailure))
+  const byContainer = groupBy(events, ({ container }) => container);
+  const ofContainers = [...byContainer]
+    .filter(([, own]) => own.some(marksFailure) && own.every(({ serviceId }) => serviceId === ''))
     .map(([name, own]) => ({
       id: `container ${name}`,
       service: exits.findLast(({ container }) => container === name)?.services.join(', ') ?? '',
       instance: name,
-      segments: segmentsAfter(own, ({ kind }) => kind === 'started' && 'unchecked'),
+      segments: segmentsAfter(own.filter(isStartOrExit), ({ kind }) => kind === 'started' && 'unchecked'),
       ...failuresOf(own),
     }));
-  return [...ofServices, ...ofContainers];
+  return [...serviceLanes(events, byContainer), ...ofContainers];
 }
 
-/** @param events The starts and exits of a lane's containers. */
+const isStartOrExit = ({ kind }: TimelineEvent): boolean => kind === 'started' || kind === 'ended';
+
+/** @param events The events of a lane's containers. */
 function failuresOf(events: readonly TimelineEvent[]): Pick<Lane, 'loops' | 'crashes'> {
   const lastExitOfLoop = new Map(
     events.flatMap(({ restartLoop, at }) => (restartLoop ? [[restartLoop.since, at] as const] : [])),
@@ -81,12 +75,12 @@ function segmentsAfter(
 
 function serviceLanes(
   events: readonly TimelineEvent[],
-): readonly (Omit<Lane, 'loops' | 'crashes'> & { readonly containers: readonly string[] })[] {
+  byContainer: ReadonlyMap<string, readonly TimelineEvent[]>,
+): readonly Lane[] {
   const byService = groupBy(
     events.filter(({ health }) => health !== undefined),
     ({ serviceId }) => serviceId,
   );
-  const byContainer = groupBy(events, ({ container }) => container);
   // An exit that the agent has missed can be older than its start.
   const oldestMs = events.find(({ isRecovered }) => !isRecovered)?.at ?? 0;
   const ofNode = healthSegments(byService.get('') ?? [], oldestMs).filter(
@@ -96,10 +90,12 @@ function serviceLanes(
     .filter(([id]) => id !== '')
     .map(([id, own]) => {
       const { service, container } = own.at(-1)!;
-      const containers = [...new Set(own.map((event) => event.container))];
-      const ofContainers = containers.flatMap((name) => interruptionsOf(byContainer.get(name)!));
-      const segments = [...ofContainers, ...ofNode].reduce(overlay, healthSegments(own, oldestMs));
-      return { id, service, instance: container || id, segments, containers };
+      const ofContainers = [...new Set(own.map((event) => byContainer.get(event.container)!))];
+      const segments = [...ofContainers.flatMap(interruptionsOf), ...ofNode].reduce(
+        overlay,
+        healthSegments(own, oldestMs),
+      );
+      return { id, service, instance: container || id, segments, ...failuresOf(ofContainers.flat()) };
     });
 }
 

@@ -59,7 +59,7 @@ test.each([false, true])(
 
 test('a HEALTHCHECK that fails after its start period has an event, and its probes before that have none', async () => {
   const { events } = await play('set health critical, result health starting, result health critical');
-  expect(events.filter(({ kind }) => kind === 'turned')).toMatchObject([{ to: 'critical', wasStarting: true }]);
+  expect(events.filter(({ kind }) => kind === 'turned')).toMatchObject([{ to: 'critical', hadResult: false }]);
 });
 
 test("the check of a container's state is marked, and has no first result", async () => {
