@@ -16,7 +16,7 @@ const waitMsMax = 120_000;
 
 describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('the shipped alerts', () => {
   test(
-    'name a killed Redis and an unhealthy worker once, and ignore a stop and a finished job',
+    'name a killed Redis, an unhealthy worker and an unregistered container once, and ignore a stop and a finished job',
     { timeout: 5 * waitMsMax },
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'portolan-alerts-'));
@@ -107,6 +107,11 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('the ship
       expect(await select('max by (service, container) (max_over_time(consul_agent_container_failing[1h]))')).toEqual(
         failing,
       );
+
+      await run('hidden', '--publish=127.0.0.1::80', '--env=SERVICE_NAME=hidden', 'acme/one');
+      await expectSeries(alerts, ['PortolanContainerNotRegistered hidden hidden-1']);
+      await engine.docker('rm', '--force', 'hidden-1');
+      await expectSeries(alerts, []);
     },
   );
 });

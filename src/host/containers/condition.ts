@@ -64,7 +64,7 @@ function exitOf({ container, lastCause: cause, hadMemoryKill }: Observation): Pi
   const { run } = container;
   const code = run?.exitCode ?? container.exitCode;
   if (code === undefined) return {};
-  const wasOutOfMemory = run?.wasOutOfMemory ?? hadMemoryKill;
+  const wasOutOfMemory = run?.wasOutOfMemory === true || hadMemoryKill;
   const causes = cause ? { cause } : { likelyCause: causeOfExit({ ...run, exitCode: code }) };
   return { exit: { code, ...causes, ...(wasOutOfMemory && { wasOutOfMemory }) } };
 }

@@ -46,7 +46,10 @@ export function applyEvent(entry: Entry, event: LedgerEvent, now: Instant, all: 
       return applyExit(entry, event, now, all);
     case 'oom':
       // The kernel's report can follow the exit.
-      if (sinceExitMs < memoryCauseMs) return exit!.ending === 'crashed' ? correct('out-of-memory', true) : [];
+      if (sinceExitMs < memoryCauseMs) {
+        exit!.hadMemoryKill = true;
+        return exit!.ending === 'crashed' ? correct('out-of-memory', true) : [];
+      }
       current.memoryMs = nowMs;
       current.memoryKills = [...(current.memoryKills ?? []), now.wallMs].slice(-memoryKillsMax);
       return [];
@@ -105,7 +108,8 @@ function applyExit(entry: Entry, event: LedgerEvent & { kind: 'die' }, now: Inst
   const times = { at: now.wallMs, engineMs, seenMs: now.monotonicMs, durationMs };
   const failure = hasFailed ? { ...countFailure(series, now, current.startMs), workload } : undefined;
   const mayRemoveItself = event.mayRemoveItself && previous === undefined;
-  series.addExit({ exitCode, ending: cause, ...times, mayRemoveItself, failure }, isReplayed ? previous : undefined);
+  const exit = { exitCode, ending: cause, ...times, mayRemoveItself, failure, hadMemoryKill: 'memoryKills' in current };
+  series.addExit(exit, isReplayed ? previous : undefined);
   entry.current = {};
   entry.stored = undefined;
   if (isReplayed && (isFailedExit(previous.ending) || previous.exitCode === undefined))

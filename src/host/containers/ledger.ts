@@ -27,6 +27,8 @@ export interface RunHistory {
   /** Whether its failed runs have reached the threshold of alerts. */
   readonly keepsCrashing: boolean;
   readonly memoryKills?: ContainerVerdict['memoryKills'];
+  /** Whether the kernel has killed a process of the run that has ended. */
+  readonly hadMemoryKill?: boolean;
 }
 
 export class Ledger {
@@ -171,6 +173,7 @@ export class Ledger {
       lastRun: exit?.durationMs === undefined ? undefined : { exitCode: exit.exitCode!, durationMs: exit.durationMs },
       lastCause: exit && (exit.seenMs !== undefined || services.length > 0) ? reportedCause(exit) : undefined,
       keepsCrashing: series !== undefined && now.monotonicMs < alertEndMs(series),
+      ...(isKnown && exit.hadMemoryKill && { hadMemoryKill: true }),
       ...(kills.length > 0 && { memoryKills: { count: kills.length, at: kills.at(-1)! } }),
     };
   }

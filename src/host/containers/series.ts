@@ -24,6 +24,7 @@ export interface Exit {
   readonly engineRestartMs?: number;
   readonly durationMs?: number | undefined;
   readonly mayRemoveItself?: boolean;
+  hadMemoryKill?: boolean;
   restartedMs?: number;
   removedMs?: number;
   /** Set if the run has failed, until a user intervenes: the consecutive failures up to this one, and whose they are. */

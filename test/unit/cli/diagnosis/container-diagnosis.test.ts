@@ -1,5 +1,5 @@
 // Asks `doctor NAME` about containers whose state is known, by each name that a user may have for them.
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diagnoseName, diagnosisJson, diagnosisLines } from '../../../../src/cli/diagnosis/index.ts';
 import { toAnsi } from '../../../../src/cli/host-view/index.ts';
 import {
@@ -131,6 +131,28 @@ describe('a container that has ended and never had a service', () => {
     const logs = async () => ({ lines: [] });
     const { output } = await ended(spec, (engine, id) => end(Object.assign(engine, { logs }), id));
     expect(output.includes('stdin_open: true'), output).toBe(hasAdvice);
+  });
+
+  test("another host's doctor tells of a process that was killed for lack of memory before an exit with code 0", async () => {
+    const host = await start([]);
+    const { engine } = host.agent;
+    const id = engine.create({ name: 'app', image: 'acme/image:1' });
+    engine.start(id);
+    engine.oom(id);
+    engine.die(id, 0);
+    await host.settle();
+    await host.settle();
+    // The command's own agent has another name and no containers, so that only the stored report is left.
+    const json = host.client.json.bind(host.client);
+    vi.spyOn(host.client, 'json').mockImplementation(async (method, path, options) => {
+      const body = await json<{ Config?: object }>(method, path, options);
+      if (path === '/v1/agent/self') return { ...body, Config: { ...body.Config, NodeName: 'other' } };
+      return path === '/v1/agent/registrator' ? { ...body, engines: [], exits: [] } : body;
+    });
+    const { output, hasFailed } = await ask(host, 'app', { hasDocker: false });
+    expect(output).toMatch(/has completed[^]*killed one of its processes for lack of memory/);
+    expect(output).toContain('Whether it publishes a port was not checked');
+    expect(hasFailed).toBe(false);
   });
 
   test("without Docker, the agent's record decides", async () => {

@@ -118,7 +118,7 @@ test.each<Case>([
   [
     'has exited for an unknown reason, and still has a failing check',
     { state: 'exited', checks: [failing], run: { exitCode: 3 } },
-    { state: 'exited', exit: { code: 3 } },
+    { state: 'exited', exit: { code: 3, likelyCause: 'crashed' } },
   ],
   ['was only created', { state: 'created' }, { state: 'created' }],
   [
@@ -169,7 +169,11 @@ test.each<Case>([
     { ...finished, run: { ...ran(3_000, 0), restartsAlways: false } },
     { state: 'exited', exit },
   ],
-  ['docker stop', { state: 'exited', ending: 'stopped', run: ran(3_000, 0) }, { state: 'exited', exit: { code: 0 } }],
+  [
+    'docker stop',
+    { state: 'exited', ending: 'stopped', run: ran(3_000, 0) },
+    { state: 'exited', exit: { code: 0, likelyCause: 'stopped' } },
+  ],
 ])('a container with a restart policy after %s', (_, given, verdict) => {
   expect(verdictOf(given)).toEqual(verdict);
 });
@@ -181,7 +185,11 @@ test.each<Case>([
   ['a batch', { ending: 'finished', run: ran(3_000, 0, nowMs - 60_000) }, batch],
   ['a crash', { ending: 'crashed', run: ran(60_000, 1) }, crash],
   ['a lack of memory', { ending: 'out-of-memory', run: ran(60_000, 137) }, crash],
-  ['docker stop', { ending: 'stopped', run: ran(60_000, 0) }, { state: 'exited', exit: { code: 0 } }],
+  [
+    'docker stop',
+    { ending: 'stopped', run: ran(60_000, 0) },
+    { state: 'exited', exit: { code: 0, likelyCause: 'stopped' } },
+  ],
   ['a failed start, late', { ending: 'crashed', run: ran(60_000, 1), lastRun: { exitCode: 1, durationMs: 500 } }, loop],
   ['a crash with the policy on-failure', { ending: 'crashed', run: onFailure(1) }, crashed],
   ['a loop with the policy on-failure', { ending: 'crashed', run: onFailure(3), keepsCrashing: true }, loop],
