@@ -20,6 +20,7 @@ import {
   type HistoryFilter,
   type LedgerChange,
   type NewEvent,
+  withFlapping,
   withStops,
 } from '../../host/containers/index.ts';
 import { isStateCheckId, managedCheckId, ownershipOf, shortId } from '../../host/registrator/index.ts';
@@ -27,6 +28,8 @@ import type { LocalState, LocalStateEvent } from './local-state.ts';
 
 /** A check that is added within this time after its service belongs to that registration, in ms. */
 const registrationMs = 100;
+/** The check of a container's state gets its first output within this time after its addition, in ms. */
+const firstOutputMs = 2_000;
 
 type State = Pick<LocalState, 'services' | 'detailedChecksOf'>;
 type CheckEvent = Exclude<LocalStateEvent, { readonly service: NodeService }>;
@@ -36,7 +39,7 @@ export class Timeline extends ChangeIndex {
   readonly #clock: Clock;
   readonly #history = new History();
   /** The last event of each service by its ID, and that of the node's checks by "". */
-  readonly #lastEvents = new Map<string, { readonly index: number; readonly health: RecordedHealth }>();
+  readonly #lastEvents = new Map<string, Required<Pick<TimelineEvent, 'index' | 'at' | 'health'>>>();
   #lastRegistration: Pick<TimelineEvent, 'index' | 'serviceId' | 'at'> | undefined;
 
   constructor(clock: Clock) {
@@ -45,8 +48,8 @@ export class Timeline extends ChangeIndex {
   }
 
   read(filter: HistoryFilter): readonly TimelineEvent[] {
-    // A stop can have begun before the selected time.
-    const events = withStops(this.#history.read({ ...filter, since: -Infinity }), this.#clock.wallMs());
+    // A stop or the flapping of a check can have begun before the selected time.
+    const events = withFlapping(withStops(this.#history.read({ ...filter, since: -Infinity }), this.#clock.wallMs()));
     return (filter.withChecks ? this.#withCurrentHealth(events) : events).filter(({ at }) => at > filter.since);
   }
 
@@ -87,8 +90,14 @@ export class Timeline extends ChangeIndex {
       kind === 'check-set' && !before && last?.serviceId === serviceId && at - last.at <= registrationMs;
     if (isInitial) this.#history.amend(last.index, { hasCheck: true });
     // A new check gets its first event with its result. The first result of an alias only repeats other checks.
+    const isStateCheck = isStateCheckId(CheckID, serviceId);
+    const isNewState =
+      isStateCheck && before?.hasResult === true && at - (this.#lastEvents.get(serviceId)?.at ?? at) > firstOutputMs;
     const isRepeated =
-      kind === 'turned' && before?.Status === check.Status && (isRemark(check) || check.Type === 'alias');
+      kind === 'turned' &&
+      before?.Status === check.Status &&
+      !isNewState &&
+      (isRemark(check) || check.Type === 'alias');
     if (isInitial || isRepeated) this.#amendHealth(serviceId, state);
     if (isRepeated || (isInitial && lacksResult(check))) return;
     const container = this.#containerOf(state.services.get(serviceId)?.service);
@@ -99,7 +108,7 @@ export class Timeline extends ChangeIndex {
       ...(before && (lacksResult(before) || before.isStarting) && { hadResult: false }),
       ...(after && lacksResult(after) && { hasResult: false }),
       ...(after?.isStarting === true && { isStarting: true }),
-      ...(isStateCheckId(CheckID, serviceId) && { isStateCheck: true }),
+      ...(isStateCheck && { isStateCheck }),
       ...(isInitial && { isInitial }),
     };
     this.#add(recorded, state);
@@ -109,17 +118,18 @@ export class Timeline extends ChangeIndex {
   #add(event: NewEvent, state: State): number {
     const health = healthOf(state.detailedChecksOf(event.serviceId));
     const previousHealth = this.#lastEvents.get(event.serviceId)?.health ?? 'unchecked';
-    const index = this.#history.add({ ...event, health, previousHealth }, this.#clock.wallMs());
-    this.#lastEvents.set(event.serviceId, { index, health });
+    const at = this.#clock.wallMs();
+    const index = this.#history.add({ ...event, health, previousHealth }, at);
+    this.#lastEvents.set(event.serviceId, { index, at, health });
     return index;
   }
 
   /** For a change that only completes the last event, such as the first output of a check that was just added. */
   #amendHealth(serviceId: string, state: State): void {
-    const { index = 0 } = this.#lastEvents.get(serviceId) ?? {};
+    const { index = 0, at = 0 } = this.#lastEvents.get(serviceId) ?? {};
     const health = healthOf(state.detailedChecksOf(serviceId));
     this.#history.amend(index, { health });
-    this.#lastEvents.set(serviceId, { index, health });
+    this.#lastEvents.set(serviceId, { index, at, health });
   }
 
   /** Returns the container name of a service that the registrator created. */

@@ -91,9 +91,14 @@ export interface TimelineEvent {
   /** The health of the service, or of the node's own checks, after and before the event. */
   readonly health?: RecordedHealth;
   readonly previousHealth?: RecordedHealth;
+  /** Set if the check is flapping: its recent changes, and the time until which it counts as flapping without another one. */
+  readonly flapping?: { readonly changes: number; readonly until: number };
   /** Set while the container is stopping or stopped in an orderly way, which explains the failures of its checks. */
   readonly isDuringStop?: true;
 }
+
+/** The time within which the changes of a flapping check are counted, in ms. */
+export const flapWindowMs = 10 * 60_000;
 
 /** In a restart loop, even an exit with code 0 is a failure. */
 export const marksFailure = ({ cause, restartLoop }: TimelineEvent): boolean =>

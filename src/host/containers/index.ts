@@ -1,5 +1,6 @@
 export { assess, containerStateOf } from './condition.ts';
 export type { LedgerChange, NewEvent } from './entry.ts';
+export { withFlapping } from './flapping.ts';
 export { History, type HistoryFilter } from './history.ts';
 export type { Inspection, LedgerEvent, ReportedState } from './inputs.ts';
 export { Ledger, type RunHistory } from './ledger.ts';

@@ -89,7 +89,7 @@ async function expectFailuresInEveryView(planned: readonly PlannedContainer[]): 
     if (failed.length > 0) expect(text, view).not.toMatch(/\ball \d|no problems|no service is known/i);
   }
   const shownAsFailing = pages.map((view) => {
-    const items = hostItems(view, new Map()).filter(({ isFailing }) => isFailing);
+    const items = hostItems(view).filter(({ isFailing }) => isFailing);
     return [...new Set(items.map(({ container }) => container!.name))];
   });
   for (const names of [...shownAsFailing, overview.failingContainers.map(({ name }) => name)])

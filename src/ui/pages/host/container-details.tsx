@@ -3,7 +3,7 @@
  * also shows where the value comes from and which setting changes it.
  */
 import type { JSX } from 'preact';
-import type { Decision, Skipped, TimelineEvent } from '../../../base/model/index.ts';
+import { type Decision, flapWindowMs, type Skipped, type TimelineEvent } from '../../../base/model/index.ts';
 import type { ContainerExplanation } from '../../../host/registrator/index.ts';
 import {
   composeUpCommand,
@@ -32,7 +32,7 @@ import { PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
 import type { LogAccess } from './container-logs.tsx';
 import { ContainerRun } from './container-run.tsx';
-import { flapWindowMs, type HostItem } from './host-items.ts';
+import type { HostItem } from './host-items.ts';
 import type { RunHistory } from './last-exit.ts';
 
 interface HostProps {

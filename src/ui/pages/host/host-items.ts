@@ -17,13 +17,6 @@ import {
   groupBy,
 } from '../../../views/index.ts';
 
-/**
- * A check is flapping if its status has changed at least this many times within `flapWindowMs`. One outage causes two
- * changes, so a single outage does not count.
- */
-export const flapChangesMin = 4;
-export const flapWindowMs = 10 * 60_000;
-
 export interface Group {
   readonly kind: 'Compose project' | 'ECS task';
   readonly name: string;
@@ -63,25 +56,14 @@ export function currentServices(services: readonly NodeService[], engines: Regis
   return services.filter(({ ID, Meta }) => listedIds.has(ID) || !listedEngines.has(readServiceMeta(Meta).engine));
 }
 
-/** Returns the number of recent status changes of each service that has a flapping check. */
-export function flappingServices(events: readonly TimelineEvent[], nowMs: number): ReadonlyMap<string, number> {
-  const changes = new Map<string, number>();
-  const flapping = new Map<string, number>();
-  for (const { kind, at, serviceId, check, hadResult } of events) {
-    if (kind !== 'turned' || at <= nowMs - flapWindowMs || hadResult === false) continue;
-    const key = JSON.stringify([serviceId, check]);
-    const number = (changes.get(key) ?? 0) + 1;
-    changes.set(key, number);
-    if (number >= flapChangesMin) flapping.set(serviceId, Math.max(number, flapping.get(serviceId) ?? 0));
-  }
-  return flapping;
-}
-
 /**
  * Sorts the groups, and the containers within each, with failures first and then by name. Ungrouped rows follow the
  * groups of the same severity. The rows of a container stay together.
  */
-export function hostItems(view: HostView, flapping: ReadonlyMap<string, number>): readonly HostItem[] {
+export function hostItems(view: HostView, events: readonly TimelineEvent[] = [], nowMs = 0): readonly HostItem[] {
+  const flapping = new Map(
+    events.flatMap(({ serviceId, flapping: it }) => (it && it.until > nowMs ? [[serviceId, it.changes]] : [])),
+  );
   const failingIds = new Set<string | undefined>(view.failing.map(({ id }) => id));
   const items = selectableRows(view).map((row): HostItem => {
     const flaps = (row.service && flapping.get(row.service.id)) ?? 0;

@@ -7,9 +7,9 @@ import { hostView, type HostView, localReportOf } from '../../../views/index.ts'
 import { now } from '../../components/live-time.ts';
 import { type Live, useLive } from '../../data/live-query.ts';
 import { useSuccessors } from '../../data/replacements.ts';
-import { currentServices, flappingServices, type HostItem, hostItems } from './host-items.ts';
+import { currentServices, type HostItem, hostItems } from './host-items.ts';
 
-/** How often flapping is recomputed, in ms, so that a "flapping" label disappears even if no new event arrives. */
+/** How often the rows are built again, in ms, so that a "flapping" label disappears even if no new event arrives. */
 const flapRecheckMs = 30_000;
 const flapClock = computed(() => now.value - (now.value % flapRecheckMs));
 
@@ -51,7 +51,7 @@ export function useHost(): Live<Host> {
     const Services = currentServices(Object.values(services.data), registrator.data.engines);
     const node = { Address: nodeAddress, Services, Checks: Object.values(checks.data) };
     const view = hostView(node, report, { nowMs, hasSuccessor });
-    const items = hostItems(view, flappingServices(events, nowMs));
+    const items = hostItems(view, events, nowMs);
     return { registrator: registrator.data, hasSuccessor, view, items, services: Services, events };
   }, [registrator.data, timeline.data, checks.data, services.data, nodeAddress, nowMs, hasSuccessor]);
   const all = [registrator, timeline, checks, services];

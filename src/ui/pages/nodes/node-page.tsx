@@ -100,7 +100,7 @@ function NodeDetails(props: NodeProps & { readonly selected: string }): JSX.Elem
     () => report && reportedHostView(node, report, { nowMs: Date.now(), hasSuccessor }),
     [node, report, hasSuccessor],
   );
-  const items = useMemo(() => (view === undefined ? [] : hostItems(view, new Map())), [view]);
+  const items = useMemo(() => (view === undefined ? [] : hostItems(view)), [view]);
   if (view === undefined || report?.isRegistering !== true || items.length + view.containers.length === 0)
     return <CatalogNode {...props} />;
   const summary = <HostSummary view={view} text={summarizeHost(view, true)} />;

@@ -36,7 +36,10 @@ export interface Lane {
  * @param exits They name the services of a container that has crashed before the first event.
  */
 export function lanesOf(events: readonly TimelineEvent[], exits: readonly ContainerExit[] = []): readonly Lane[] {
-  const byContainer = groupBy(events, ({ container }) => container);
+  const byContainer = groupBy(
+    events.filter(({ container }) => container !== ''),
+    ({ container }) => container,
+  );
   const ofContainers = [...byContainer]
     .filter(([, own]) => own.some(marksFailure) && own.every(({ serviceId }) => serviceId === ''))
     .map(([name, own]) => ({
@@ -90,7 +93,7 @@ function serviceLanes(
     .filter(([id]) => id !== '')
     .map(([id, own]) => {
       const { service, container } = own.at(-1)!;
-      const ofContainers = [...new Set(own.map((event) => byContainer.get(event.container)!))];
+      const ofContainers = [...new Set(own.map((event) => event.container))].map((name) => byContainer.get(name) ?? []);
       const segments = [...ofContainers.flatMap(interruptionsOf), ...ofNode].reduce(
         overlay,
         healthSegments(own, oldestMs),

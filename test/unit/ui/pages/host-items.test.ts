@@ -17,18 +17,15 @@ test("failures come first, and a project's and a container's rows stay together"
     row('shop-web/80', 'passing'),
     row('shop-web/443', 'critical'),
   ];
-  const keys = hostItems(
-    {
-      rows,
-      containers: [],
-      excluded: [],
-      deployed: [],
-      failing: [],
-      hasFindings: false,
-      stopped: [],
-      report: { containers: [], exits: [], changes: [] },
-    },
-    new Map(),
-  ).map(({ key }) => key);
+  const keys = hostItems({
+    rows,
+    containers: [],
+    excluded: [],
+    deployed: [],
+    failing: [],
+    hasFindings: false,
+    stopped: [],
+    report: { containers: [], exits: [], changes: [] },
+  }).map(({ key }) => key);
   expect(keys).toEqual(['shop-web/80', 'shop-web/443', 'shop-api', 'alone', 'blog-db', 'blog-web']);
 });

@@ -1,8 +1,7 @@
 // Tests the timeline's lanes (one row of health states per service instance), its time axis, and the detection of
 // flapping.
 import { expect, test } from 'vitest';
-import type { TimelineEvent } from '../../../../src/base/model/index.ts';
-import { flapChangesMin, flappingServices, flapWindowMs } from '../../../../src/ui/pages/host/host-items.ts';
+import { flapWindowMs, type TimelineEvent } from '../../../../src/base/model/index.ts';
 import { lanesInRange, lanesOf } from '../../../../src/ui/pages/timeline/lanes.ts';
 import { clampRange, fitRange, hourMs, ticksOf, zoomRange } from '../../../../src/ui/pages/timeline/time-range.ts';
 import { stateOfEvent, withoutRepetitions } from '../../../../src/views/index.ts';
@@ -14,15 +13,6 @@ function event(at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEv
 
 const ofContainer = (at: number, kind: TimelineEvent['kind'], more: Partial<TimelineEvent> = {}): TimelineEvent =>
   event(at, kind, { service: '', serviceId: '', ...more });
-
-const checkChangeEvent = (
-  at: number,
-  check: string,
-  from: string,
-  to: string,
-  previousOutput = 'output',
-): TimelineEvent =>
-  event(at, 'turned', { check, from, to, previousOutput, ...(previousOutput === '' && { hadResult: false }) });
 
 /** Returns the states of the first lane, each with the second at which it begins. */
 function statesOf(events: readonly TimelineEvent[], startMs: number): string {
@@ -120,6 +110,12 @@ test.each([
     '0 passing, 1 critical',
   ],
   [
+    'a failed state before a stop',
+    'passing',
+    'set state critical, result state critical, wait 9, result state stopping',
+    '0 passing, 1 critical, 13 stopped',
+  ],
+  [
     'a failure after a stop signal that was ignored',
     'passing',
     'stopping, result http critical, wait 120',
@@ -205,12 +201,15 @@ test('zooming never leads to an empty range or into the future, and the axis alw
   }
 });
 
-test('only recent and repeated changes of one check count as flapping', () => {
-  const flips = Array.from({ length: flapChangesMin }, (_, index) =>
-    checkChangeEvent(index + 1, 'a', 'passing', 'critical'),
-  );
-  expect([...flappingServices(flips, 10)]).toEqual([['id', flapChangesMin]]);
-  expect(flappingServices(flips, flapWindowMs + 1).size).toBe(0);
-  expect(flappingServices([checkChangeEvent(1, 'b', 'passing', 'critical'), ...flips.slice(1)], 10).size).toBe(0);
-  expect(flappingServices([checkChangeEvent(1, 'a', 'critical', 'passing', ''), ...flips.slice(1)], 10).size).toBe(0);
+const outage = 'result http critical, result http passing';
+
+test.each([
+  ['two outages', 'passing', `${outage}, ${outage}`, [{ changes: 4, until: 1_000 + flapWindowMs }]],
+  ['two outages that are far apart', 'passing', `${outage}, wait 600, ${outage}`, []],
+  ['outages of two checks', 'passing', `${outage}, set a passing, result a critical, result a passing`, []],
+  ['a first result and three changes', 'critical', `result http passing, ${outage}, result http critical`, []],
+])('only recent and repeated changes of one check count as flapping: %s', async (_, initial, steps, expected) => {
+  const { events, startMs } = await playTimeline(steps, { initial });
+  const marks = events.flatMap(({ flapping }) => (flapping ? { ...flapping, until: flapping.until - startMs } : []));
+  expect(marks).toEqual(expected);
 });
