@@ -177,7 +177,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await api('PUT', '/v1/catalog/deregister', { Node: 'reef' });
   });
 
-  test('an instance that changes state while the page is open shows the time since the change', async () => {
+  test('an instance whose host sends no report has its plain status, without a time', async () => {
     const register = (Status: string): Promise<unknown> =>
       api('PUT', '/v1/catalog/register', {
         ...{ Node: 'turner', Address: '10.9.9.8', Service: { Service: 'tide', Port: 1 } },
@@ -190,7 +190,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await register('critical');
     await page
       .locator('.is')
-      .filter({ hasText: /^critical \d+ s$/ })
+      .filter({ hasText: /^critical$/ })
       .waitFor();
     await api('PUT', '/v1/catalog/deregister', { Node: 'turner' });
   });

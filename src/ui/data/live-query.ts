@@ -61,8 +61,6 @@ export interface Live<T> {
   /** Whether the agent reported that ACLs removed results. */
   readonly isFiltered?: boolean | undefined;
   readonly stale?: Staleness | undefined;
-  /** The wall-clock time of the response in ms, if it has ended a blocking query, so that a change in it is new. */
-  readonly watchedMs?: number | undefined;
 }
 
 /**
@@ -159,12 +157,7 @@ class LiveQuery {
         const { response, ...result } = await this.#read(index, needsStaleRead || isLeaderless.peek(), abort);
         if (abort.aborted) return;
         const stale = response.isLeaderless ? this.#staleness('leader') : undefined;
-        this.live.value = {
-          ...result,
-          isFiltered: response.isFiltered,
-          stale,
-          watchedMs: index === 0 ? undefined : Date.now(),
-        };
+        this.live.value = { ...result, isFiltered: response.isFiltered, stale };
         reportConnected();
         retryMs = retryFirstMs;
         needsStaleRead = response.isLeaderless;

@@ -1,6 +1,6 @@
 /** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
-import { useMemo, useRef } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import type { CheckServiceNode, ReceivedHostReport } from '../../../base/model/index.ts';
 import {
   absenceFindings,
@@ -47,7 +47,6 @@ import { QueryExamples } from '../catalog/query-examples.tsx';
 import { TagList, TagSummary } from '../catalog/tags-and-metadata.tsx';
 import { ConnectByName } from './connect-by-name.tsx';
 import { DeployedServicePage } from './deployed-service-page.tsx';
-import { observeChanges, type ObservedChanges } from './observed-changes.ts';
 
 interface Instance extends CheckServiceNode {
   readonly health: DisplayedHealth;
@@ -81,7 +80,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         data.length === 0 ? (
           <NoInstances name={name} hosts={hosts} />
         ) : (
-          <Service name={name} data={data} reports={hosts.reports} watchedMs={live.watchedMs} />
+          <Service name={name} data={data} reports={hosts.reports} />
         )
       }
     </Loaded>
@@ -121,13 +120,12 @@ interface ServiceProps {
   readonly name: string;
   readonly data: readonly CheckServiceNode[];
   readonly reports: readonly ReceivedHostReport[];
-  readonly watchedMs: number | undefined;
 }
 
 const keyOf = ({ Node, Service }: CheckServiceNode): string => JSON.stringify([Node.Node, Service.ID]);
 
 /** Lists what the table of instances has no room for, such as a crash or the whole output of a failing check. */
-function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.Element {
+function Causes({ data, reports }: Omit<ServiceProps, 'name'>): JSX.Element {
   const nowMs = now.value;
   const findings = useMemo(
     () => findingsOf(data, reports, nowMs),
@@ -139,20 +137,17 @@ function Causes({ data, reports }: Pick<ServiceProps, 'data' | 'reports'>): JSX.
   return <FindingList findings={shown.slice(0, findingsMax)} hasNodeLinks />;
 }
 
-function Service({ name, data, reports, watchedMs }: ServiceProps): JSX.Element {
-  const observed = useRef<ObservedChanges>(new Map());
+function Service({ name, data, reports }: ServiceProps): JSX.Element {
   const instances = useMemo(() => {
     const reportOf = new Map(reports.map((report) => [report.node, report]));
-    const withHealth = data.map((each) => ({ ...each, health: healthOf(each.Checks, each.Service.ID) }));
-    const states = withHealth.map((each) => [keyOf(each), each.health.state] as const);
-    observed.current = observeChanges(observed.current, states, watchedMs);
-    return withHealth
+    return data
       .map((each): Instance => {
         const report = reportOf.get(each.Node.Node);
         return {
           ...each,
           report,
-          sinceMs: reportedChangeMs(each, report) ?? observed.current.get(keyOf(each))?.sinceMs,
+          health: healthOf(each.Checks, each.Service.ID),
+          sinceMs: reportedChangeMs(each, report),
         };
       })
       .sort((a, b) => bySeverity(sortedStateOf(a.health), sortedStateOf(b.health)));
