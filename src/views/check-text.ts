@@ -75,11 +75,11 @@ export function quoteOutput(check: DescribedCheck): string {
 function describeResponse(check: DescribedCheck): string | undefined {
   const { Output: output } = check;
   if (!isHttpResponseOutput(output) || isPrinted(check)) return undefined;
-  const request = httpRequestIn(output);
+  const { method, path } = httpRequestIn(output);
   const body = httpBodyIn(output);
   const cause = body.includes('</') ? '' : findCauseLine(body);
   const status = summarizeOutput(check);
-  return `${status}${request ? ` for ${request.method} ${request.path}` : ''}${status.includes(cause) ? '' : `, with the response: ${cause}`}`;
+  return `${status}${path ? ` for ${method} ${path}` : ''}${status.includes(cause) ? '' : `, with the response: ${cause}`}`;
 }
 
 function describeOutput(check: DescribedCheck): string {

@@ -55,8 +55,6 @@ export interface HostRow {
   readonly nodeChecks: readonly DetailedCheck[];
   /** The health of the instance, which includes the checks of its node. */
   readonly health: DisplayedHealth;
-  /** The same as `health.state`. */
-  readonly state: State;
   /** The wall-clock time of the last state change in ms, or undefined if it is unknown. */
   readonly since: number | undefined;
 }
@@ -122,7 +120,6 @@ const notRegistered = {
   checks: [],
   nodeChecks: [],
   health: { state: 'none', label: stateName('none'), line: '' },
-  state: 'none',
 } as const;
 
 /** Builds a row of a container without its service. Only the first row has the container's warnings. */
@@ -205,7 +202,7 @@ function groupedRows(node: NodeRecords, report: ContainerReport, nowMs: number):
     const sinceMs = unverifiedSinceMs(checks);
     const unverified = sinceMs !== undefined && { unverified: describeUnverified(sinceMs, nowMs) };
     const record = metaOf.has(id) ? { meta: metaOf.get(id) } : { isDeregistered: true as const };
-    return { service, checks, nodeChecks, health, state: health.state, since, ...record, ...unverified };
+    return { service, checks, nodeChecks, health, since, ...record, ...unverified };
   };
 
   const usedKeys = new Set<string>();
@@ -262,7 +259,7 @@ export function selectableRows(view: HostView): readonly HostRow[] {
     .map((failure): HostRow => {
       const row = rowOf(containers.find(({ id }) => id === failure.id) ?? unlistedContainer(failure));
       const health = { state: 'critical', label: 'failing', line: capitalize(failure.label) } as const;
-      return { ...row, failure, warnings: [], health, state: health.state, since: undefined };
+      return { ...row, failure, warnings: [], health, since: undefined };
     });
   const misconfigured = containers
     .filter(({ id, startedAt, warnings = [] }) => !withRow.has(id) && startedAt !== '' && warnings.length > 0)
@@ -311,8 +308,8 @@ export function severityOf({ health, warnings, unverified }: HostRow): State {
 }
 
 /** Returns whether a row leaves the exit code of `ps` at 0. */
-export const isPassingRow = ({ state, health, checks, nodeChecks }: HostRow): boolean =>
-  health.isUnused ? passesChecks([...checks, ...nodeChecks]) : isHealthy(state);
+export const isPassingRow = ({ health, checks, nodeChecks }: HostRow): boolean =>
+  health.isUnused ? passesChecks([...checks, ...nodeChecks]) : isHealthy(health.state);
 
 /** Returns the first warning of a row and the number of further ones, or "" if it has none. */
 export function summarizeWarnings({ warnings, unverified }: HostRow): string {

@@ -1,6 +1,6 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
 import { portolanVersionTag } from '../base/lib/index.ts';
-import type { HealthCheck, Member, MemberStatus, NodeSummary } from '../base/model/index.ts';
+import { type HealthCheck, type Member, memberStatus, type NodeSummary } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import type { FailingChecks, FailingInstance } from './failing-checks.ts';
 import type { FailingContainer } from './failing-containers.ts';
@@ -27,10 +27,6 @@ export interface NodeRow {
   readonly serviceHealth: DisplayedHealth;
   readonly serviceNames: string;
 }
-
-/** These values are copied from `memberStatus`, because the UI may import only types from the model. */
-const left: MemberStatus = 3;
-const failed: MemberStatus = 4;
 
 const leftStatus: DisplayedHealth = { state: 'stopping', label: 'left', line: 'Stopped, or removed after a failure' };
 const revokedStatus: DisplayedHealth = { state: 'stopping', label: 'revoked', line: 'Its secret was revoked' };
@@ -62,9 +58,9 @@ export function nodeRows(input: {
   const rowOf = (name: string, address: string, node: NodeSummary | undefined): NodeRow => {
     const member = memberByName.get(name);
     const nodeChecks = failing.ofNodes.get(name) ?? [];
-    const hasLeft = member?.Status === left;
+    const hasLeft = member?.Status === memberStatus.left;
     const isRevoked = !hasLeft && node?.IsRevoked === true;
-    const isDown = !hasLeft && !isRevoked && (isNodeDown(nodeChecks) || member?.Status === failed);
+    const isDown = !hasLeft && !isRevoked && (isNodeDown(nodeChecks) || member?.Status === memberStatus.failed);
     const role = members === undefined ? roleInCatalog(node, leader) : roleOf(member, leader);
     const status = hasLeft
       ? leftStatus

@@ -80,7 +80,7 @@ export function drawHostTable(view: HostView, renderOptions: RenderOptions): Spl
       renderOptions,
     );
   }
-  const secondLine = (line: HostRow): string => (isHealthy(line.state) ? '' : check.text(line));
+  const secondLine = (line: HostRow): string => (isHealthy(line.health.state) ? '' : check.text(line));
   return drawSplitTable(
     lines,
     { ...rowOptions, left: [container, port], right: [service, address, health], secondLine },

@@ -36,7 +36,7 @@ export function toJsonRows(rows: readonly HostRow[], deployed: readonly Deployed
 /** A list shows a starting container after the failures. In JSON, its state is `critical`, so it is sorted with them. */
 function sortByState(rows: readonly HostRow[]): readonly HostRow[] {
   const worstIn = (group: readonly HostRow[]): State =>
-    worstOf(group.map((row) => (row.health.isStarting ? row.state : severityOf(row))));
+    worstOf(group.map((row) => (row.health.isStarting ? row.health.state : severityOf(row))));
   const groups = [...Map.groupBy(rows, ({ container, key }) => container?.id ?? key).values()];
   return groups.sort((a, b) => bySeverity(worstIn(a), worstIn(b))).flat();
 }
@@ -80,8 +80,8 @@ function rowOfBroken({ name, image, project, state, startedMs, exitedMs, exitCod
  * A service without a check is `passing`, because scripts expect that state for every discoverable service. They can
  * recognize it by its empty `checks`. Maintenance mode is a critical check, and is reported as such.
  */
-function jsonStateOf({ state, health }: HostRow): string {
-  if (health.isUnused) return unusedLabel;
+function jsonStateOf({ health: { state, isUnused } }: HostRow): string {
+  if (isUnused) return unusedLabel;
   return state === 'unchecked' ? 'passing' : state === 'stopping' ? 'critical' : stateName(state);
 }
 

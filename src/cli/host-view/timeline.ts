@@ -8,9 +8,9 @@ import {
   stateOfEvent,
   withoutRepetitions,
 } from '../../views/index.ts';
-import { widthOf } from '../text-formatting.ts';
+import { padText, widthOf } from '../text-formatting.ts';
 import { styleOf } from './row-field-formatting.ts';
-import { type Line, styled } from './styled-text.ts';
+import { type Line, printable, styled } from './styled-text.ts';
 
 /** The maximum number of events to draw. The agent stores more, and the web UI shows them. */
 const shownMax = 300;
@@ -18,26 +18,14 @@ const shownMax = 300;
 export function timeline(events: readonly TimelineEvent[], nowMs: number): readonly Line[] {
   const shown = withoutRepetitions(inOrderOfTime(events).filter(isListedEvent)).slice(-shownMax).reverse();
   if (shown.length === 0) return [[styled('No events since the agent started.', 'dim')]];
-  const rows = shown.map((event) => {
+  const times = shown.map(({ at }) => formatTime(at, nowMs));
+  const timeWidth = Math.max(...times.map(({ length }) => length));
+  const containerWidth = Math.max(...shown.map(({ container }) => widthOf(printable(container))));
+  return shown.map((event, index) => {
     // The subject is the name of the service or check that the event concerns. It is empty for a container event.
     const subject = event.service || event.check || '';
-    return {
-      event,
-      time: styled(formatTime(event.at, nowMs), 'dim'),
-      container: styled(event.container, 'dim'),
-      subject,
-    };
-  });
-  const timeWidth = Math.max(...rows.map(({ time }) => widthOf(time.text)));
-  const containerWidth = Math.max(...rows.map(({ container }) => widthOf(container.text)));
-  return rows.map(({ event, time, container, subject }) => {
-    const before = ' '.repeat(timeWidth - widthOf(time.text));
-    const between = ' '.repeat(2 + containerWidth - widthOf(container.text));
     return [
-      styled(before),
-      time,
-      styled(between),
-      container,
+      styled(`${times[index]!.padStart(timeWidth)}  ${padText(printable(event.container), containerWidth)}`, 'dim'),
       styled(subject === '' ? '  ' : `  ${subject} `),
       styled(describeEvent(event), styleOf(stateOfEvent(event))),
     ];

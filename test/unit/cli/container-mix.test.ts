@@ -188,7 +188,7 @@ test('every view dates the state of a paused container from the pause, and then 
     change();
     await host.settle();
     for (const { rows } of [(await fetchHost(host.client)).view, await nodePageView(host)]) {
-      expect(rows).toMatchObject([{ state }]);
+      expect(rows).toMatchObject([{ health: { state } }]);
       expect(rows[0]!.since).toBeGreaterThanOrEqual(changedMs);
     }
   };

@@ -51,7 +51,7 @@ test("host rows list problems first and then the newest containers, and keep a c
     },
     { nowMs: 0 },
   );
-  expect(view.rows.map(({ key, state }) => [key, state])).toEqual([
+  expect(view.rows.map(({ key, health }) => [key, health.state])).toEqual([
     ['edge', 'passing'],
     ['edge/443', 'critical'],
     ['worker', 'none'],

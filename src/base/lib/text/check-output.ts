@@ -5,7 +5,8 @@
 
 const httpPrefix = 'HTTP ';
 const httpStatus = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/;
-const httpRequest = /^HTTP (\w+) \w+:\/\/[^/\s]+(\/[^?\s]*)\S*: \d{3} /;
+const httpRequest =
+  /^HTTP (?<method>\w+) (?<scheme>\w+):\/\/[^/\s]+?(?::(?<port>\d+))?(?<path>\/[^?\s]*)?(?:\?\S*)?: \d{3} /;
 const httpBody = / Output: (.*)/s;
 const httpSummaryAndBody = /^(HTTP \w+ \S+: \d{3} [^\n]*?) Output:(.*)/s;
 
@@ -25,18 +26,13 @@ export const isHttpResponseOutput = (output: string): boolean => output.startsWi
 
 export const httpStatusIn = (output: string): string | undefined => httpStatus.exec(output)?.[1];
 
-/** Returns the scheme and the port of a request's URL, if it has a port. */
-export function httpTargetIn(output: string): { readonly scheme: string; readonly port: number } | undefined {
-  const [, scheme, port] = /^HTTP \w+ (https?):\/\/[^\s/]+:(\d+)/.exec(output) ?? [];
-  return scheme === undefined ? undefined : { scheme, port: Number(port) };
-}
-
 export const httpBodyIn = (output: string): string => httpBody.exec(output)?.[1] ?? '';
 
-/** Returns undefined if the URL has no path. */
-export function httpRequestIn(output: string): { readonly method: string; readonly path: string } | undefined {
-  const [, method, path] = httpRequest.exec(output) ?? [];
-  return method === undefined || path === undefined ? undefined : { method, path };
+/** Returns the method and the parts of the URL of a request that has got a response. */
+export function httpRequestIn(
+  output: string,
+): Readonly<Partial<Record<'method' | 'scheme' | 'port' | 'path', string>>> {
+  return httpRequest.exec(output)?.groups ?? {};
 }
 
 /** Separates the request and its status from the body. Returns undefined for any other output. */

@@ -2,7 +2,6 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import type { Clock } from '../../../base/interfaces/index.ts';
 import {
-  type CheckServiceNode,
   drainReason,
   type NodeService,
   obsoleteDrainIn,
@@ -10,7 +9,7 @@ import {
   splitMaintenanceNotes,
 } from '../../../base/model/index.ts';
 import { catalogInstanceOf, reportsInferredState } from '../../../host/registrator/index.ts';
-import { count } from '../../../views/index.ts';
+import { count, type Instance } from '../../../views/index.ts';
 import { attempt, CliError } from '../../command.ts';
 import { printable } from '../../host-view/index.ts';
 import {
@@ -30,7 +29,7 @@ import {
 import { countInstances, isDiscoverable, pollUntilClear, readInstances } from '../services/service-health.ts';
 
 /** The instances of the containers' services on all hosts, by service name. */
-export type Instances = ReadonlyMap<string, readonly CheckServiceNode[]>;
+export type Instances = ReadonlyMap<string, readonly Instance[]>;
 
 interface ContainerDrainDeps {
   readonly agent: AgentClient;
@@ -162,7 +161,7 @@ export class ContainerDrain {
   }
 
   /** Omits the services whose port the containers do not use, because the drain takes no instance from them. */
-  #withoutUnusedPorts(instances: Instances): readonly (readonly [string, readonly CheckServiceNode[]])[] {
+  #withoutUnusedPorts(instances: Instances): readonly (readonly [string, readonly Instance[]])[] {
     return [...instances].filter(([, all]) => {
       const own = all.filter((each) => this.#isOwn(each));
       return own.length === 0 || own.some(({ Checks }) => portWaitIn(Checks) !== 'unused');
@@ -170,7 +169,7 @@ export class ContainerDrain {
   }
 
   /** Instances are identified by container ID, because service IDs are unique only within one node. */
-  #isOwn({ Service }: CheckServiceNode): boolean {
+  #isOwn({ Service }: Instance): boolean {
     return this.#containers.some(({ id }) => containerOf(Service).startsWith(id));
   }
 
@@ -202,7 +201,7 @@ export class ContainerDrain {
     findObstacle?: (instances: Instances, signal: AbortSignal) => Promise<string | undefined>,
   ): Promise<Instances> {
     const { agent, clock, timeoutMs } = this.#deps;
-    const instances = new Map<string, readonly CheckServiceNode[]>();
+    const instances = new Map<string, readonly Instance[]>();
     const problem = await pollUntilClear(clock, timeoutMs, async (signal) => {
       for (const name of new Set(this.#services.map(({ Service }) => Service))) {
         instances.set(name, await readInstances(agent, name, signal));

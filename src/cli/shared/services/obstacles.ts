@@ -2,7 +2,6 @@
 import type { AgentClient } from '../../../api-client/index.ts';
 import {
   awaitsResult,
-  type CheckServiceNode,
   type HealthCheck,
   type NodeService,
   portWaitIn,
@@ -11,7 +10,14 @@ import {
   withOwnResult,
 } from '../../../base/model/index.ts';
 import { isStateCheckId } from '../../../host/registrator/index.ts';
-import { count, sortChecks, summarizeOutput, withCheckDetails, withReportedChecks } from '../../../views/index.ts';
+import {
+  count,
+  type Instance,
+  sortChecks,
+  summarizeOutput,
+  withCheckDetails,
+  withReportedChecks,
+} from '../../../views/index.ts';
 import { readCheckReports } from './check-reports.ts';
 import {
   containerOf,
@@ -21,11 +27,7 @@ import {
 } from './container-service-lookup.ts';
 import { countInstances, readInstances } from './service-health.ts';
 
-export function serviceObstacle(
-  name: string,
-  instances: readonly CheckServiceNode[],
-  minimum: number,
-): string | undefined {
+export function serviceObstacle(name: string, instances: readonly Instance[], minimum: number): string | undefined {
   if (instances.length === 0) return `the service ${name} is not registered, or the ACL token cannot read it`;
   const passing = countInstances(instances.filter((each) => blockingCheckOf(each) === undefined));
   if (passing >= minimum) return undefined;
@@ -38,7 +40,7 @@ export function serviceObstacle(
 export async function explainServiceObstacle(
   agent: AgentClient,
   name: string,
-  instances: readonly CheckServiceNode[],
+  instances: readonly Instance[],
   minimum: number,
 ): Promise<string | undefined> {
   const isFailing = instances.some((each) => blockingCheckOf(each) !== undefined);
@@ -89,7 +91,7 @@ function unusedPortHint(
   return `. If port ${port} is unused, name another one in the check's label, as in SERVICE_${other}_CHECK_HTTP.`;
 }
 
-function blockingCheckOf({ Service, Checks }: CheckServiceNode, acceptsWarning = false): HealthCheck | undefined {
+function blockingCheckOf({ Service, Checks }: Instance, acceptsWarning = false): HealthCheck | undefined {
   // An alias check or a command would not name a closed port as the cause.
   const ordered = portWaitIn(Checks) === undefined ? Checks : sortChecks(Checks);
   return (
@@ -98,7 +100,7 @@ function blockingCheckOf({ Service, Checks }: CheckServiceNode, acceptsWarning =
   );
 }
 
-function describeCheck({ Node, Service }: CheckServiceNode, check: HealthCheck): string {
+function describeCheck({ Node, Service }: Instance, check: HealthCheck): string {
   const placeholder = awaitsResult(check) ? 'no output yet' : 'no output';
   const detail = check.Output === '' ? check.Notes || placeholder : summarizeOutput(check);
   return `${Service.ID} on ${Node.Node}: the check "${check.Name}" is ${check.Status}: ${detail}`;

@@ -2,7 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../../api-client/index.ts';
 import { type Clock, sleep } from '../../../base/interfaces/index.ts';
 import { messageOf } from '../../../base/lib/index.ts';
-import type { CheckServiceNode } from '../../../base/model/index.ts';
+import type { Instance } from '../../../views/index.ts';
 import { CliError } from '../../command.ts';
 import { containerOf } from './container-service-lookup.ts';
 
@@ -12,20 +12,16 @@ const pollMs = 250;
 const attemptMsMin = 5_000;
 
 /** Reads from the leader, because a script acts on the result and an agent's own copy may lag. */
-export function readInstances(
-  agent: AgentClient,
-  name: string,
-  signal: AbortSignal,
-): Promise<readonly CheckServiceNode[]> {
+export function readInstances(agent: AgentClient, name: string, signal: AbortSignal): Promise<readonly Instance[]> {
   return agent.json('GET', `/v1/health/service/${name}`, { query: { consistent: true }, signal });
 }
 
-export function isDiscoverable({ Checks }: CheckServiceNode): boolean {
+export function isDiscoverable({ Checks }: Instance): boolean {
   return Checks.every(({ Status }) => Status !== 'critical');
 }
 
 /** Counts instances. A container that publishes its port twice counts once, because both instances end together. */
-export function countInstances(entries: readonly CheckServiceNode[]): number {
+export function countInstances(entries: readonly Instance[]): number {
   return new Set(entries.map(({ Node, Service }) => `${Node.Node}/${containerOf(Service) || Service.ID}`)).size;
 }
 

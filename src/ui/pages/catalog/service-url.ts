@@ -2,7 +2,7 @@
  * Suggests the URL of a service. The catalog has no protocol field, so the scheme is inferred from the service's
  * checks, tags and port, and is omitted if they do not reveal it.
  */
-import { httpTargetIn } from '../../../base/lib/index.ts';
+import { httpRequestIn } from '../../../base/lib/index.ts';
 import { type CheckServiceNode, readServiceMeta } from '../../../base/model/index.ts';
 
 const schemesByPort: ReadonlyMap<number, string> = new Map([
@@ -26,7 +26,7 @@ function schemeOf({ Service, Checks }: Instance): string | undefined {
   const { containerPort, protocol } = readServiceMeta(Service.Meta);
   if (protocol === 'udp' || tags.includes('udp')) return undefined;
   // An HTTP check can target another port of the service, such as an admin port.
-  const checked = Checks.map(({ Output }) => httpTargetIn(Output)).find((target) => target?.port === Service.Port);
+  const checked = Checks.map(({ Output }) => httpRequestIn(Output)).find(({ port }) => Number(port) === Service.Port);
   if (checked !== undefined) return checked.scheme;
   if (tags.some((tag) => /^traefik\.http\..*\.scheme=https$/.test(tag))) return 'https';
   if (tags.some((tag) => tag.startsWith('traefik.http.'))) return 'http';

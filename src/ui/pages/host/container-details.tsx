@@ -56,7 +56,7 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
         <h2 class="service-name">{name}</h2>
         <p>
           <StatusIcon state={shownStateOf(line.health)} /> <HealthLabel {...line.health} />{' '}
-          {line.since !== undefined && line.state !== 'unchecked' && line.state !== 'stopping' && (
+          {line.since !== undefined && line.health.state !== 'unchecked' && line.health.state !== 'stopping' && (
             <span class="muted">
               since {clock(line.since)} ({age(line.since)})
             </span>
@@ -110,7 +110,7 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
         <QueryExamples name={name} />
         <p class="muted">
           <a href={pageUrl('services', name)}>All instances of {name}</a>
-          {!isDiscoverable(line.state) && '. This instance is currently excluded from DNS responses.'}
+          {!isDiscoverable(line.health.state) && '. This instance is currently excluded from DNS responses.'}
         </p>
       </section>
       {container !== undefined && (
@@ -324,7 +324,7 @@ function PrecedingEvents(props: {
   readonly node: string;
 }): JSX.Element | null {
   const { line, events, node } = props;
-  const before = isHealthy(line.state) ? [] : precedingEvents(line.service!.id, events);
+  const before = isHealthy(line.health.state) ? [] : precedingEvents(line.service!.id, events);
   if (before.length === 0) return null;
   return (
     <section>

@@ -9,10 +9,10 @@ export type RunHistory = Pick<HostReport, 'exits' | 'deployed'> & { readonly eve
 export interface LastExit {
   readonly exitCode: number | undefined;
   /** The wall-clock time in ms. */
-  readonly at: number | undefined;
-  readonly cause: ExitCause | undefined;
+  readonly at?: number | undefined;
+  readonly cause?: ExitCause | undefined;
   readonly restarts: number | undefined;
-  readonly startError: string | undefined;
+  readonly startError?: string;
   /** Docker's own fact that the kernel has killed a process of the run. Only the agent decides whether that was the cause. */
   readonly wasOutOfMemory?: true;
 }
@@ -30,8 +30,7 @@ export function lastExitOf(
   const run = container?.run ?? deployed.find((each) => each.id === id);
   const restarts = run?.restarts;
   // The exit code of a failed start is Docker's own, and its time is that of an earlier run.
-  if (startError !== undefined)
-    return { exitCode: run?.exitCode, at: undefined, cause: undefined, restarts, startError };
+  if (startError !== undefined) return { exitCode: run?.exitCode, restarts, startError };
   const isUp = state === 'running' || state === 'paused';
   if (state === 'created' || (isUp && restarts === 0)) return undefined;
   const exit = exits.findLast((each) => (id === undefined ? each.container === name : each.id === id));
@@ -47,5 +46,5 @@ export function lastExitOf(
   const at = run?.exitedMs || seen?.at;
   if (exitCode === undefined && at === undefined) return undefined;
   const wasOutOfMemory = verdict?.exit?.wasOutOfMemory ?? (!isUp && container?.run?.wasOutOfMemory);
-  return { exitCode, at, cause: seen?.cause, restarts, startError, ...(wasOutOfMemory && { wasOutOfMemory }) };
+  return { exitCode, at, cause: seen?.cause, restarts, ...(wasOutOfMemory && { wasOutOfMemory }) };
 }

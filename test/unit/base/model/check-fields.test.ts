@@ -10,7 +10,6 @@ import { serviceDefinitionBody } from '../../../../src/http/json/definition-body
 import { type CheckDefinition, checkFields } from '../../../../src/base/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 // The values are not zero values, because a stored file does not distinguish those from fields that are not set.
 const text = fc.string({ unit: 'grapheme', minLength: 1 });

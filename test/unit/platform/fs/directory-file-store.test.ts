@@ -6,7 +6,6 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { openDataDirectory } from '../../../../src/platform/fs/directory-file-store.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
-import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 let root: string;
 beforeEach(() => {

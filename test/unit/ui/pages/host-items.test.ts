@@ -5,7 +5,7 @@ import type { HostRow, State } from '../../../../src/views/index.ts';
 function row(key: string, state: State): HostRow {
   const [name, project] = [key.split('/')[0]!, key.split('-')[0]!];
   const container = { name, ...(name.includes('-') && { compose: { project, service: name } }) };
-  return { key, container, state, health: { state }, warnings: [] } as never;
+  return { key, container, health: { state }, warnings: [] } as never;
 }
 
 test("failures come first, and a project's and a container's rows stay together", () => {
