@@ -369,11 +369,12 @@ export class FakeEngine implements DockerEngine {
     this.start(id);
   }
 
-  oom(id: string): void {
+  /** @param exitCode It is another one if the kernel has killed only a child process. */
+  oom(id: string, exitCode = 137): void {
     const container = this.#find(id);
     container.oomKilled = true;
     this.#emitContainer(container, 'oom');
-    this.die(id, 137);
+    this.die(id, exitCode);
   }
 
   pause(id: string): void {

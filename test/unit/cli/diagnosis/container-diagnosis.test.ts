@@ -138,8 +138,7 @@ describe('a container that has ended and never had a service', () => {
     const { engine } = host.agent;
     const id = engine.create({ name: 'app', image: 'acme/image:1' });
     engine.start(id);
-    engine.oom(id);
-    engine.die(id, 0);
+    engine.oom(id, 0);
     await host.settle();
     await host.settle();
     // The command's own agent has another name and no containers, so that only the stored report is left.
