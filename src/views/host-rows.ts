@@ -138,12 +138,8 @@ function containerRow(usedKeys: Set<string>, container: ContainerExplanation, po
 }
 
 /** Stands for a container that a report has only in `deployed` or `exits`. */
-export function unlistedContainer({
-  id,
-  name,
-  image = '',
-  state = 'unknown',
-}: Pick<DeployedContainer, 'id' | 'name'> & Partial<DeployedContainer>): ContainerExplanation {
+export function unlistedContainer(known: DeployedContainer | FailingContainer): ContainerExplanation {
+  const { id, name, image, state } = { image: '', state: 'unknown', ...known };
   return { id, name, image, state, startedAt: '', services: [], skipped: [], notes: [] };
 }
 
@@ -158,9 +154,8 @@ interface ViewOptions {
 /** @param node Its address is shown for services without their own. It is "" while it is unknown. */
 export function hostView(node: NodeRecords, report: ContainerReport, { nowMs, hasSuccessor }: ViewOptions): HostView {
   const { containers, deployed: records = [] } = report;
-  const grouped = groupedRows(node, report, nowMs);
   // Containers are sorted by the worst state among their rows, then newest first. The rows of a container stay together.
-  const rows = grouped
+  const rows = groupedRows(node, report, nowMs)
     .map((own) => ({ own, worst: worstOf(own.map(severityOf)), startedMs: startOf(own[0]!) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs)
     .flatMap(({ own }) => own);

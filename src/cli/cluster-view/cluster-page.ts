@@ -70,19 +70,7 @@ export function isClusterPassing(cluster: Cluster, nowMs: number, needsInstance:
   );
 }
 
-interface HostJson {
-  readonly node: string;
-  readonly address: string;
-  readonly state: 'up' | 'down' | 'unknown' | 'revoked';
-  readonly reportAgeMs: number | null;
-  readonly rows: readonly object[];
-  readonly omittedContainers?: number;
-  readonly exits: ReceivedHostReport['exits'] | null;
-  readonly deployed?: ReceivedHostReport['deployed'];
-  readonly problems: ReceivedHostReport['problems'] | null;
-}
-
-export function clusterJson(cluster: Cluster): readonly HostJson[] {
+export function clusterJson(cluster: Cluster): readonly { readonly rows: readonly object[] }[] {
   return hostsOf(cluster).map(({ node, report, view, isDown }) => ({
     node: node.Node,
     address: node.Address,
