@@ -8,7 +8,7 @@ import {
   stateOfEvent,
   withoutRepetitions,
 } from '../../views/index.ts';
-import { padText, widthOf } from '../text-formatting.ts';
+import { widthOf } from '../text-formatting.ts';
 import { styleOf } from './row-field-formatting.ts';
 import { type Line, printable, styled } from './styled-text.ts';
 
@@ -24,8 +24,9 @@ export function timeline(events: readonly TimelineEvent[], nowMs: number): reado
   return shown.map((event, index) => {
     // The subject is the name of the service or check that the event concerns. It is empty for a container event.
     const subject = event.service || event.check || '';
+    const indent = ' '.repeat(2 + containerWidth - widthOf(printable(event.container)));
     return [
-      styled(`${times[index]!.padStart(timeWidth)}  ${padText(printable(event.container), containerWidth)}`, 'dim'),
+      styled(`${times[index]!.padStart(timeWidth)}${indent}${event.container}`, 'dim'),
       styled(subject === '' ? '  ' : `  ${subject} `),
       styled(describeEvent(event), styleOf(stateOfEvent(event))),
     ];

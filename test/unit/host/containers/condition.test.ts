@@ -179,7 +179,7 @@ test.each<Case>([
 });
 
 const onFailure = (restarts: number): Partial<RunFacts> => ({ ...ran(60_000, 1), restartsAlways: false, restarts });
-const crashed = { state: 'exited', fault: 'crashed', exit: { code: 1 } } as const;
+const crashed = { state: 'exited', fault: 'crashed', exit: { code: 1, likelyCause: 'crashed' } } as const;
 
 test.each<Case>([
   ['a batch', { ending: 'finished', run: ran(3_000, 0, nowMs - 60_000) }, batch],
