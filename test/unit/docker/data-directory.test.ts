@@ -71,6 +71,7 @@ function prepare({ before = [], after = [], files = {}, owners = {}, env = {}, .
       compatibleDirectory: variables['CONSUL_DATA_DIR'] ?? `${root}/consul/data`,
       configuredDirectories: loaded.dataDirsOfFiles,
       isExplicit: parsed.values['data-dir'] !== undefined || !loaded.locationOf('data_dir').startsWith(root + defaults),
+      guessDirectories: () => [],
       isCompatTarget: true,
       mountinfo: relocate(mountinfo),
     });

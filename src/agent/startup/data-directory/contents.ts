@@ -30,6 +30,15 @@ export function hasState(directory: string): boolean {
   }
 }
 
+/** A new file system has `lost+found`, and a repository keeps an empty directory with a hidden file. */
+export function isEmptyVolume(directory: string): boolean {
+  try {
+    return readdirSync(directory).every((name) => name === 'lost+found' || /^\.(?:git|keep)/.test(name));
+  } catch {
+    return false;
+  }
+}
+
 /** @throws Error for the directory of a Consul server, unless an earlier release has stored its own state there. */
 export function rejectConsulServerData(directory: string): void {
   if (!hasConsulServerData(directory) || hasAny(directory, portolanFiles)) return;

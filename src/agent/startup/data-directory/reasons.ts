@@ -45,6 +45,10 @@ export const reasons = {
     cause: `The image's anonymous volume hides ${defaultDirectory} in that mount.`,
     remedy: `Mount a new, empty volume at ${defaultDirectory} instead.`,
   }),
+  otherPath: (defaultDirectory: string): Reason => ({
+    cause: `The image keeps its data in ${defaultDirectory}.`,
+    remedy: `Mount the volume at ${defaultDirectory} instead, or add another volume there.`,
+  }),
   readOnly: { cause: 'The mount is read-only.', remedy: 'Mount it without the option "ro".' },
   notWritable: (directory: string): Reason => {
     const [user, path] = [process.getuid?.(), shellQuote(directory)];

@@ -8,9 +8,16 @@ import { dirname, join } from 'node:path';
 import type { Config } from '../../../base/config/index.ts';
 import type { ProblemReport } from '../../../base/interfaces/index.ts';
 import { isAbandoned } from './abandonment.ts';
-import { hasConsulServerData, hasNodeData, hasRaftData, hasState, rejectConsulServerData } from './contents.ts';
+import {
+  hasConsulServerData,
+  hasNodeData,
+  hasRaftData,
+  hasState,
+  isEmptyVolume,
+  rejectConsulServerData,
+} from './contents.ts';
 import type { ImageLayout } from './image-layout.ts';
-import { isWithin, mountOf } from './mounts.ts';
+import { isDurable, isWithin, mountOf } from './mounts.ts';
 import { identityOf, matchesOwner, readOwner } from './owner.ts';
 import { inMemoryProblem, type Reason, reasons, refusal, unusedProblem } from './reasons.ts';
 
@@ -62,9 +69,12 @@ function selectOtherMount(config: Config, image: ImageLayout): string | null {
     return directory;
   }
   const parent = mountOf(mountinfo, dirname(defaultDirectory));
-  if (parent !== undefined && !parent.isAnonymous && !parent.isInMemory && !parent.isReadOnly) {
+  if (parent !== undefined && isDurable(parent)) {
     throw refusal(parent.target, defaultDirectory, reasons.hiddenByDefault(defaultDirectory));
   }
+  // A guess is no reason to write to a directory, and other files show that it has another purpose.
+  const guessed = image.guessDirectories().find((each) => isEmptyVolume(each) || hasNodeData(each));
+  if (guessed !== undefined) throw refusal(guessed, defaultDirectory, reasons.otherPath(defaultDirectory));
   return config.dataDir;
 }
 

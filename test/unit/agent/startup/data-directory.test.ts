@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { ImageLayout } from '../../../../src/agent/startup/data-directory/image-layout.ts';
+import { mountsNamedForData } from '../../../../src/agent/startup/data-directory/mounts.ts';
 import { acquireDataDirectory, type DataDirectory } from '../../../../src/agent/assembly/data-directory.ts';
 import type { AgentFlags } from '../../../../src/base/config/index.ts';
 import { readConfig } from '../../../../src/platform/fs/config-loader.ts';
@@ -28,6 +29,7 @@ function container(source = `/var/lib/docker/volumes/${volumeId}/_data`): ImageL
     defaultDirectory,
     compatibleDirectory: mounted,
     configuredDirectories: [defaultDirectory],
+    guessDirectories: () => [],
     isExplicit: false,
     isCompatTarget: false,
     mountinfo: mountLine('/', '/') + mountLine(source, defaultDirectory) + mountLine('/srv/consul', dirname(mounted)),
@@ -177,6 +179,52 @@ test("a server exits if the image's anonymous volume hides a part of the user's 
   await expect(start({}, withParent('rw'))).rejects.toThrow(refusalFor('anonymous volume hides'));
   await startAndStop(client, withParent('rw'));
   expect(await start({}, withParent('ro'))).toMatchObject({ path: image.defaultDirectory });
+});
+
+describe('a volume where other images keep their data', () => {
+  const guessesFor = (line: string, flags: AgentFlags = {}): readonly string[] =>
+    mountsNamedForData(line, [flags, readConfig({ 'data-dir': '/portolan/data', ...flags }, []).config]);
+
+  function withVolume(...files: readonly string[]): ImageLayout {
+    const volume = mkdtempSync(join(root, 'volume-'));
+    for (const file of files) create(volume, file);
+    return { ...container(), compatibleDirectory: '/not-mounted', guessDirectories: () => [volume] };
+  }
+
+  test.each(['/data', '/var/lib/consul', '/var/lib/portolan', '/opt/consul/data', '/consul-data', '/bitnami/consul'])(
+    'can be at %s',
+    (path) => expect(guessesFor(mountLine('/volumes/a/_data', path))).toEqual([path]),
+  );
+
+  test.each([
+    ...['/consul/config', '/etc/consul', '/certs', '/run/secrets', '/var/log/consul', '/var/run', '/run/portolan'],
+    ...['/backups', '/data/backups', '/backup/data', '/var/lib/postgresql/data', '/mnt', '/shared'],
+  ])('is not at %s', (path) => expect(guessesFor(mountLine('/volumes/a/_data', path))).toEqual([]));
+
+  test.each<[string, string, AgentFlags?]>([
+    ['read-only', mountLine('/srv/a', '/data', 'ro')],
+    ['in memory', mountLine('/', '/data', 'rw', 'tmpfs')],
+    ['anonymous', mountLine(`/${volumeId}/_data`, '/data')],
+    ['for the log', mountLine('/srv/a', '/data'), { 'log-file': '/data/agent.log' }],
+    ['for a socket', mountLine('/srv/a', '/data'), { hcl: ['addresses { http = "unix:///data/http.sock" }'] }],
+    ['for the configuration', mountLine('/srv/a', '/data'), { 'config-dir': ['/data'] }],
+  ])('is not %s', (_title, line, flags) => expect(guessesFor(line, flags)).toEqual([]));
+
+  test.each([[[]], [['lost+found/a', '.gitkeep']], [['node-id']]])('stops a new server if it has %j', async (files) => {
+    await expect(start({}, withVolume(...files))).rejects.toThrow(refusalFor('The image keeps its data in'));
+  });
+
+  test('does not concern other files, a client, an explicit directory or a server with state', async () => {
+    const [explicit, used] = [withVolume(), withVolume()];
+    create(used.defaultDirectory, 'raft/log/segment');
+    for (const [flags, image] of [
+      [{}, withVolume('backup.snap')],
+      [client, withVolume()],
+      [{ 'data-dir': explicit.defaultDirectory }, explicit],
+      [{}, used],
+    ] as const)
+      expect(await start(flags, image)).toMatchObject({ path: image.defaultDirectory, problems: [] });
+  });
 });
 
 describe('a data_dir of a file that the default overrides', () => {
