@@ -15,7 +15,7 @@ export interface ServiceEndpoint extends LocationRequest {
   readonly containerAddress: string | undefined;
 }
 
-export interface CheckTarget {
+interface CheckTarget {
   /** `host:port`. */
   readonly address: string;
   /** Whether the host is a name, and the check may connect if it resolves to a loopback address. */
@@ -24,7 +24,8 @@ export interface CheckTarget {
   readonly replacedHost?: string;
 }
 
-type TargetResult = CheckTarget | { readonly refused: string };
+/** `lacksAddress` is set if the labels are valid, and the engine reports no address of the container. */
+export type TargetResult = CheckTarget | { readonly refused: string; readonly lacksAddress?: true };
 
 const loopbackAddress = '127.0.0.1';
 /** The registered ports of the Docker API. A socket proxy in a container normally listens on one of them. */
@@ -79,8 +80,9 @@ function targetInContainer(endpoint: ServiceEndpoint, protocol: string): TargetR
   if (containerAddress !== undefined) return targetAt({ address: containerAddress, port: candidate!.port });
   return {
     refused:
-      'a check connects only to its own container, which has no address; ' +
+      'a check connects only to its own container, for which Docker reports no address; ' +
       'use a command in SERVICE_CHECK_DOCKER, or register the service in a file',
+    lacksAddress: true,
   };
 }
 

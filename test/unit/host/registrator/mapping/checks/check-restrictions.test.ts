@@ -166,8 +166,17 @@ test.each(['HTTP', 'HTTPS', 'GRPC'])('the rules for TCP apply to a check of the 
 test.each(['HTTP', 'HTTPS', 'GRPC', 'TCP', 'UDP'])('a container without an address gets no %s check', (kind) => {
   const labels = { ...declared('172.18.0.2').labels, SERVICE_INTERNAL: 'true', [`SERVICE_81_CHECK_${kind}`]: '/' };
   expect(mapSetup({ mode: 'none', labels }).services[0]).toMatchObject({
-    definition: { address: '172.18.0.2', checks: [{ name: 'Invalid check' }] },
-    managed: [{ output: expect.stringContaining('a check connects only to its own container, which has no address') }],
+    definition: { address: '172.18.0.2', checks: [{ name: 'Disabled check' }] },
+    managed: [{ status: 'critical', output: expect.stringContaining('for which Docker reports no address') }],
+  });
+});
+
+test('a command decides the health of a container without an address, whose network checks cannot run', () => {
+  const checks = { SERVICE_CHECK_HTTP: '/', SERVICE_CHECK_UDP: 'true', SERVICE_CHECK_DOCKER: 'probe' };
+  const labels = { ...declared('192.0.2.7').labels, SERVICE_INTERNAL: 'true', ...checks };
+  expect(mapSetup({ mode: 'none', labels }).services[0]).toMatchObject({
+    definition: { address: '192.0.2.7', checks: [{ scriptArgs: ['probe'] }] },
+    managed: [],
   });
 });
 
