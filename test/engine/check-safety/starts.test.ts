@@ -46,11 +46,7 @@ for (const [kind, options] of [
     beforeAll(async () => {
       docker = await startEngine({ kind, own: true });
     }, startLimitMs);
-    afterAll(async () => {
-      // Podman's containers would outlive its service.
-      await docker.api.removeContainers();
-      await docker.close();
-    }, startLimitMs);
+    afterAll(() => docker.close(), startLimitMs);
 
     test('waits for a program on a bridge, on the host and in a shared network', { timeout: testLimitMs }, async () => {
       const agent = await ContainerAgent.start(docker, { performance: { resident_check_shell: true } });

@@ -22,7 +22,7 @@ import {
 } from './engine-programs.ts';
 import { importImages } from './images/busybox-images.ts';
 import { copyImageStore } from './images/image-store.ts';
-import { configurePodman, podmanServiceCommand } from './podman.ts';
+import { configurePodman, endMonitors, podmanServiceCommand } from './podman.ts';
 
 const run = promisify(execFile);
 
@@ -360,7 +360,7 @@ class DedicatedEngine extends ExternalEngine {
       await this.api.removeContainers().catch(() => undefined);
       await this.stopDaemon();
     }
-    await this.#endContainerd();
+    await (this.kind === 'podman-5' ? endMonitors(this.#dir) : this.#endContainerd());
     // Container mounts that a killed daemon left behind would keep the folder busy.
     const mounts = (await readFile('/proc/self/mounts', 'utf8')).split('\n').map((line) => line.split(' ')[1] ?? '');
     for (const mount of mounts.filter((path) => path.startsWith(`${this.#dir}/`)).toReversed()) {

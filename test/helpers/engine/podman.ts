@@ -1,7 +1,7 @@
 /** Configures a Podman API service that keeps all its state in one directory. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { podmanBinDir } from './engine-programs.ts';
 
@@ -63,6 +63,34 @@ export async function configurePodman(dir: string, subnet: string): Promise<Reco
     CONTAINERS_STORAGE_CONF: join(configDir, 'storage.conf'),
     CONTAINERS_REGISTRIES_CONF: join(configDir, 'registries.conf'),
   };
+}
+
+/** Returns the IDs of the monitor processes (conmon) of the service that has its state in `dir`. */
+export async function monitorsOf(dir: string): Promise<number[]> {
+  const pids = (await readdir('/proc')).map(Number).filter(Number.isInteger);
+  const monitors: number[] = [];
+  for (const pid of pids) {
+    const [program, ...args] = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).split('\0');
+    if (program?.endsWith('/conmon') === true && args.some((arg) => arg.startsWith(`${dir}/`))) monitors.push(pid);
+  }
+  return monitors;
+}
+
+/**
+ * Kills the monitors of a stopped service, and the containers that they still have. The monitor of each exec waits for five
+ * minutes after its command has ended, even if the container is removed, and then starts Podman, which recreates `dir`.
+ */
+export async function endMonitors(dir: string): Promise<void> {
+  for (const monitor of await monitorsOf(dir)) {
+    const children = await readFile(`/proc/${monitor}/task/${monitor}/children`, 'utf8').catch(() => '');
+    for (const pid of [monitor, ...(children.match(/\d+/g) ?? []).map(Number)]) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // The process has ended by itself.
+      }
+    }
+  }
 }
 
 /** Defines the default network without isolation, as Podman 5 has it. Its options can be set only in a file. */
