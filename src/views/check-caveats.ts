@@ -17,8 +17,9 @@ export function describeUnverified(sinceMs: number, nowMs: number): string {
   return `unverified since ${formatTime(sinceMs, nowMs)}: Docker gives no result; a network check would notice a failure`;
 }
 
-/** Returns a note of a few words if one of the checks may reach only the proxy of a published port, and "" otherwise. */
+/** Returns a note of a few words if one of the checks may not reach the server behind a published port, and "" otherwise. */
 export function proxyNote(checks: Checks): string {
+  if (checks.some(({ caveat }) => caveat?.kind === 'listener')) return 'the check cannot connect, but the port listens';
   const mayReachProxy = checks.some(({ caveat }) => caveat?.kind === 'proxy');
   return mayReachProxy ? "the check may reach only Docker's proxy" : '';
 }

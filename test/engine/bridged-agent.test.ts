@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { HealthCheck } from '../../src/base/model/index.ts';
 import { engineSkipReason } from '../helpers/engine/dockerd.ts';
 import { buildSkipReason, repository } from '../helpers/engine/images/base-images.ts';
 import { accessFromContainer, outsideAccess } from '../helpers/outside-access/index.ts';
@@ -151,5 +152,49 @@ describe.skipIf(skipReason !== undefined)('an agent on a bridge', { timeout }, (
     expect(await doctor(9999)).toMatch(
       /^Calls to db fail:[^]*:9999 is refused[^]*db listens on \S+:80, and not on port 9999[^]*code 1$/,
     );
+  });
+});
+
+describe.skipIf(skipReason !== undefined)("without Docker's userland proxy", { timeout, tags: 'release' }, () => {
+  test('a check that cannot connect passes only while its port listens', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'portolan-bridged-'));
+    const lan = await Switch.create();
+    const dockerdArgs = ['--userland-proxy=false'];
+    const machine = new Machine(lan, { name: 'proxyless', address: hostAddress, directory, dockerdArgs });
+    onTestFinished(async () => {
+      await machine.sh('docker ps -aq | xargs -r docker rm -f').catch(() => undefined);
+      await machine.cutPower();
+      await lan.close();
+      rmSync(directory, { recursive: true, force: true });
+    }, timeout);
+    const release = await currentRelease();
+    const hasImage = await preinstallImage(directory, release);
+    await machine.boot();
+    if (!hasImage) await machine.docker('load', '-i', release.archive);
+
+    const labels = '-l SERVICE_CHECK_INTERVAL=1s -l SERVICE_CHECK_TIMEOUT=2s';
+    const server = "busybox:1.36 sh -c 'httpd -h /etc; exec sleep 1000000'";
+    await machine.sh(`${createNetwork}; docker network create apps
+      docker run -d --name shop -p 8080:80 ${labels} -l SERVICE_CHECK_HTTP=/hostname ${server}
+      docker run -d --name db --network apps -p 8081:80 ${labels} -l SERVICE_CHECK_TCP=true ${server}
+      ${runWithoutSecret.replace(/-retry-join=\S+/, '-server -bootstrap-expect=1')}`);
+    let checks = '';
+    const untilStatuses = (expected: string): Promise<unknown> =>
+      pollCommand(
+        () => `the statuses ${expected}, not: ${checks}`,
+        async () => {
+          checks = await machine.sh(`curl -s --noproxy '*' http://127.0.0.1:8500/v1/agent/checks || true`);
+          const all = Object.values<HealthCheck>(JSON.parse(checks.startsWith('{') ? checks : '{}'));
+          const statuses = all.map(({ ServiceID, Status }) => `${ServiceID.split(':')[1]} ${Status}`);
+          return statuses.toSorted().join() === expected;
+        },
+        detectionMsMax,
+      );
+    await untilStatuses('db passing,shop passing');
+    await machine.sh('docker exec shop sh -c "kill \\$(pidof httpd)"');
+    await untilStatuses('db passing,shop critical');
+    // Docker 29 no longer separates the bridges in this way.
+    if (checks.includes('i/o timeout'))
+      expect(await machine.sh('docker exec portolan portolan ps || true')).toContain('but the port listens');
   });
 });

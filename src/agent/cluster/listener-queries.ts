@@ -9,7 +9,11 @@ import { NodeQueries, type NodeQueriesOptions } from './node-queries.ts';
 
 const response = record<ListeningSockets>({
   listeners: shapes.fullList(
-    record<Listener>({ address: shapes.str, port: shapes.uint, protocol: text<Listener['protocol']>() }),
+    record<Omit<Listener, 'hasQueue'>>({
+      address: shapes.str,
+      port: shapes.uint,
+      protocol: text<Listener['protocol']>(),
+    }),
   ),
   waiting: optOmitEmpty(shapes.uint),
   waitingPorts: optOmitEmpty(shapes.list(shapes.uint)),

@@ -6,7 +6,9 @@ export type CheckCaveat =
   /** Docker has given no result since this wall-clock time, in ms. */
   | { readonly kind: 'unverified'; readonly sinceMs: number }
   /** The check may have reached only the proxy of a published port. */
-  | { readonly kind: 'proxy' };
+  | { readonly kind: 'proxy' }
+  /** The agent cannot connect from its bridge, and knows only that the port listens. */
+  | { readonly kind: 'listener' };
 
 export interface CheckDetails {
   /** False while the check has only its initial status. */

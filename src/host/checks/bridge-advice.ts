@@ -12,7 +12,7 @@ export interface BridgeNetwork {
 export const hostNames: readonly string[] = ['host.docker.internal', 'host.containers.internal'];
 
 export function withBridgeAdvice(runner: CheckRunner, definition: CheckDefinition, bridge: BridgeNetwork): CheckRunner {
-  const host = targetHostOf(definition);
+  const host = targetOf(definition)?.host;
   if (host === undefined) return runner;
   return {
     ...runner,
@@ -34,10 +34,21 @@ export function withBridgeAdvice(runner: CheckRunner, definition: CheckDefinitio
 
 const withHint = (output: string, advice: string): string => `${output}\nHint: ${advice}`;
 
-function targetHostOf({ http, tcp, udp, h2ping, grpc }: CheckDefinition): string | undefined {
-  if (http) return URL.canParse(http) ? new URL(http).hostname.replaceAll(/[[\]]/g, '') : undefined;
+/** Returns the host and port to which a network check connects. */
+export function targetOf({
+  http,
+  tcp,
+  udp,
+  h2ping,
+  grpc,
+}: CheckDefinition): { host: string; port: number } | undefined {
+  const url = URL.parse(http ?? '');
+  if (url !== null) {
+    const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+    return { host: url.hostname.replaceAll(/[[\]]/g, ''), port };
+  }
   const address = splitHostPort(tcp || udp || h2ping || grpc?.split('/')[0] || '');
-  return address && (address.host || 'localhost');
+  return address && { host: address.host || 'localhost', port: address.port };
 }
 
 function adviceFor(
@@ -49,6 +60,6 @@ function adviceFor(
     return `The agent runs on a bridge, so ${host} is its own container. If the program runs elsewhere, give the check the address of its container or host.`;
   // A firewall drops the packets, as ufw does, or responds with an ICMP error, as firewalld does.
   if (failure === 'unreachable' && [...hostNames, ...hostAddresses()].includes(host))
-    return `The agent cannot connect from its bridge to the host at ${host}. Check that the host's firewall, such as ufw or firewalld, accepts connections from that bridge.`;
+    return `The agent cannot connect from its bridge to the host at ${host}. Check that the host's firewall, such as ufw or firewalld, accepts connections from that bridge. If Docker has "userland-proxy": false, run the agent on the host's network.`;
   return undefined;
 }

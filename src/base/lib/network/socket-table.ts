@@ -7,8 +7,8 @@ export const socketTablePaths: readonly string[] = ['tcp', 'tcp6', 'udp', 'udp6'
 const listenersMax = 8;
 /** Docker's resolver listens on this address in each container of a user-defined network. */
 export const dockerResolver = '127.0.0.11';
-/** Matches a TCP socket in the state LISTEN (0A) or an unconnected UDP socket (07), with its address in hexadecimal. */
-const listening = /^ *\d+: ([\dA-F]{8}|[\dA-F]{32}):([\dA-F]{4}) 0+:0000 0([7A]) /gm;
+/** Matches a TCP socket in the state LISTEN (0A) or an unconnected UDP socket (07), with its address and queue in hexadecimal. */
+const listening = /^ *\d+: ([\dA-F]{8}|[\dA-F]{32}):([\dA-F]{4}) 0+:0000 0([7A]) (?:[\dA-F]{8}:([\dA-F]{8}))?/gm;
 
 /** Matches a TCP listener's port and the length of its accept queue. */
 const queueLength = /:([\dA-F]{4}) 0+:0000 0A [\dA-F]{8}:([\dA-F]{8})/g;
@@ -23,6 +23,8 @@ export interface Listener {
   readonly address: string;
   readonly port: number;
   readonly protocol: 'tcp' | 'udp';
+  /** Set if connections wait in the accept queue of a TCP listener. */
+  readonly hasQueue?: true;
 }
 
 export interface ListeningSockets {
@@ -40,11 +42,14 @@ export const unreadSockets = (error: string): ListeningSockets => ({ listeners: 
 
 export function listenersIn(tables: string): readonly Listener[] {
   const found = new Map<string, Listener>();
-  for (const [, hexAddress, hexPort, state] of tables.matchAll(listening)) {
+  for (const [, hexAddress, hexPort, state, queue = '0'] of tables.matchAll(listening)) {
     // The kernel prints each group of four bytes in little-endian order.
     const address = unmappedAddress(formatIpBytes(Buffer.from(hexAddress!, 'hex').swap32()));
     const listener = { address, port: Number.parseInt(hexPort!, 16), protocol: state === 'A' ? 'tcp' : 'udp' } as const;
-    if (address !== dockerResolver) found.set(JSON.stringify(listener), listener);
+    if (address === dockerResolver) continue;
+    const key = JSON.stringify(listener);
+    const hasQueue = state === 'A' && Number.parseInt(queue, 16) > 0;
+    if (hasQueue || !found.has(key)) found.set(key, { ...listener, ...(hasQueue && { hasQueue }) });
   }
   return [...found.values()];
 }
@@ -54,6 +59,7 @@ export function parseSocketTables(tables: string, port: number): ListeningSocket
   if (!tables.includes('local_address')) return unreadSockets('the socket tables are not available');
   const listeners = listenersIn(tables)
     .filter((each) => each.protocol === 'tcp' || each.port === port)
+    .map((each) => ({ address: each.address, port: each.port, protocol: each.protocol }))
     .sort((a, b) => Number(b.port === port) - Number(a.port === port));
   const valuesAtPort = (pattern: RegExp): number[] =>
     [...tables.matchAll(pattern)].flatMap(([, own, value]) =>

@@ -13,7 +13,7 @@ import type { ContainerSockets, Route, SocketTable } from './container-sockets.t
 import { canAccept, type CheckTarget } from './published-port.ts';
 
 /** How long a run waits for one answer of Docker, in ms. A later answer serves the next run. */
-const dockerWaitMs = 3_000;
+export const dockerWaitMs = 3_000;
 /** A run waits for Docker at most twice. The rest is the time that the network probe gets to report its timeout, in ms. */
 export const graceMs = 2 * dockerWaitMs + 1_000;
 

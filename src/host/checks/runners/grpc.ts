@@ -105,9 +105,11 @@ export function grpcRunner(options: {
         : grpc.credentials.createInsecure();
       const serverName = isAddress ? placeholderServerName : resolved === undefined ? options.serverName : expectedName;
       let cancelCall: ((code: CodeName, description: string) => void) | undefined;
-      const destroySockets = trackSockets(credentials, (socket) =>
-        limitHttp2Traffic(options.clock, socket, ({ message }) => cancelCall?.('ResourceExhausted', message)),
-      );
+      let hasConnected = false;
+      const destroySockets = trackSockets(credentials, (socket) => {
+        hasConnected = true;
+        limitHttp2Traffic(options.clock, socket, ({ message }) => cancelCall?.('ResourceExhausted', message));
+      });
       const client = new grpc.Client(resolved ?? address, credentials, {
         ...(resolved !== undefined && { 'grpc.default_authority': address }),
         'grpc.primary_user_agent': options.userAgent,
@@ -137,7 +139,7 @@ export function grpcRunner(options: {
               if (error !== null) {
                 const code = cancellation?.code ?? codeNames[error.code] ?? `Code(${String(error.code)})`;
                 const desc = cancellation?.description ?? limitTargetText(error.details, messageLengthMax);
-                report(rpcFailure(code, desc));
+                report(rpcFailure(code, desc, code === 'DeadlineExceeded' && !hasConnected));
               } else if (status === serving) {
                 report({ status: 'passing', output: `gRPC check ${target}: success` });
               } else {
@@ -171,10 +173,10 @@ const refusedError = /connection refused|ECONNREFUSED/;
 const unreachableError =
   /dial tcp \S+: (?:i\/o timeout|connect: (?:connection timed out|no route to host))|EHOSTUNREACH/;
 
-function rpcFailure(code: string, description: string): CheckResult {
+function rpcFailure(code: string, description: string, isUnanswered = false): CheckResult {
   const failure = { status: 'critical', output: `rpc error: code = ${code} desc = ${description}` } as const;
   if (refusedError.test(description)) return { ...failure, connectFailure: 'refused' };
-  return unreachableError.test(description) ? { ...failure, connectFailure: 'unreachable' } : failure;
+  return isUnanswered || unreachableError.test(description) ? { ...failure, connectFailure: 'unreachable' } : failure;
 }
 
 async function addressesOf(

@@ -57,10 +57,11 @@ export function tcpRunner(options: TcpOptions): CheckRunner {
         report({ status: 'critical', output: invalidTargetText('tcp', target) });
         return Promise.resolve();
       }
+      let hasConnected = false;
       const onTimeout = (): CheckResult => ({
         status: 'critical',
         output: `dial tcp ${target}: i/o timeout`,
-        connectFailure: 'unreachable',
+        connectFailure: hasConnected ? undefined : 'unreachable',
       });
       return runProbe({ ...options, onTimeout, report, signal }, (end) => {
         const pass = (): void => end(tcpResult(options));
@@ -75,6 +76,7 @@ export function tcpRunner(options: TcpOptions): CheckRunner {
           closeTimer = startTimeout(clock, Math.min(onClose.waitMs, options.timeoutMs / 2), pass);
         };
         const onConnect = (socket: Socket): void => {
+          hasConnected = true;
           socket.once('error', fail);
           if (secure === undefined) onReady(socket);
           else socket.once('secureConnect', () => onReady(socket));
