@@ -55,6 +55,11 @@ test.each<[string, Sighting[], remainingSeconds: number]>([
     [{ at: 0, restarts: 0, exitCode: 1 }, ...starts(0, 1, 2).slice(1)],
     58,
   ],
+  [
+    'a completed batch, and starts whose exits no inspection has shown',
+    [batch, { at: 8, restarts: 3 }, { at: 9, restarts: 5 }],
+    0,
+  ],
   ['two starts, while Docker already counts the third', [...starts(0), { at: 1, restarts: 2, exitCode: 1 }], 0],
   [
     'a completed batch, a long delay, and a run that fails',

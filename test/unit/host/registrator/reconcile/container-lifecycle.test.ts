@@ -237,3 +237,8 @@ test("a new lifecycle continues the ledger's series, but does not count the star
   expect(series.inspected).toHaveLength(3);
   expect(verdictOfNew(3)).toEqual({ kind: 'present' });
 });
+
+test('the run of a container that is first seen as stopped does not count as a start', () => {
+  const stopped = inspectWith({ Status: 'exited', Running: false, StartedAt: timeOf(0), FinishedAt: timeOf(1) });
+  expect(verdictAfter([1, stopped], [2, running(2, 2)])).toEqual({ kind: 'present' });
+});
