@@ -118,7 +118,7 @@ describe.skipIf(skip)('a crash in a Compose project', { timeout: 180_000 }, () =
     expect(await inProject(await offered(dialog, 'compose up'))).toContain('Recreate');
     await dialog.getByRole('group', { name: 'Log lines' }).getByText(cause).waitFor();
     await dialog.getByRole('button', { name: 'Close' }).click();
-    await details().locator('.exit-facts').getByText('3', { exact: true }).waitFor();
+    await details().locator('.exit-facts').getByText('3 (crashed)', { exact: true }).waitFor();
     // The commands may differ, because a new agent reports its container's ID until it has listed the containers.
     for (const command of [doctor, await offered(details(), 'doctor')]) expect(await paste(command)).toContain(cause);
 
