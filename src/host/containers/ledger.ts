@@ -60,7 +60,7 @@ export class Ledger {
 
   /** Returns what a later process needs. */
   storedRuns(nowMs: number): StoredRuns {
-    const runs = this.#entries.values().map((entry) => [entry.id, storedRunOf(entry, nowMs)] as const);
+    const runs = Array.from(this.#entries, ([id, entry]) => [id, storedRunOf(entry, nowMs)] as const);
     const stored = Object.fromEntries(runs.flatMap(([id, run]) => (run === undefined ? [] : [[id, run] as const])));
     return { [firstStartKey]: { startedMs: this.#firstStartMs }, ...stored };
   }
@@ -183,14 +183,16 @@ export class Ledger {
   }
 
   #entryOf(id: string): Entry {
-    if (!this.#entries.has(id) && this.#entries.size >= entriesMax) {
-      const withoutService = this.#entries.values().find(({ services }) => services.length === 0);
+    const known = this.#entries.get(id);
+    if (known !== undefined) return known;
+    if (this.#entries.size >= entriesMax) {
+      const withoutService = [...this.#entries.values()].find(({ services }) => services.length === 0);
       this.#entries.delete(withoutService?.id ?? this.#entries.keys().next().value!);
     }
-    return this.#entries.getOrInsertComputed(id, () => {
-      const identity = { name: id, image: '', workload: {} };
-      return { id, identity, services: [], current: {}, series: new RunSeries(), activeMs: -Infinity };
-    });
+    const identity = { name: id, image: '', workload: {} };
+    const entry: Entry = { id, identity, services: [], current: {}, series: new RunSeries(), activeMs: -Infinity };
+    this.#entries.set(id, entry);
+    return entry;
   }
 
   /** Returns whether the event of a start or an exit at this time of the engine's clock can no longer be expected. */
