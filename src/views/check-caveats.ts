@@ -13,13 +13,23 @@ export function unverifiedSinceMs(checks: Checks): number | undefined {
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
-export function describeUnverified(sinceMs: number, nowMs: number): string {
+/** Returns whether an instance passes only because its port listens, while its check cannot connect. */
+export const hasBlockedCheck = (checks: Checks): boolean =>
+  checks.some(({ caveat }) => caveat?.kind === 'listener') && checks.every(({ Status }) => Status !== 'critical');
+
+export const blockedCheckText = 'unverified: the agent cannot connect from its bridge, but the port listens';
+export const blockedCheckRemedy = `Let the host's firewall accept connections from the agent's bridge. If Docker has "userland-proxy": false, run the agent on the host's network.`;
+
+/** Returns why the status of an instance that has not failed is unverified, if it is. */
+export function describeUnverified(checks: Checks, nowMs: number): string | undefined {
+  if (hasBlockedCheck(checks)) return blockedCheckText;
+  const sinceMs = unverifiedSinceMs(checks);
+  if (sinceMs === undefined) return undefined;
   return `unverified since ${formatTime(sinceMs, nowMs)}: Docker gives no result; a network check would notice a failure`;
 }
 
-/** Returns a note of a few words if one of the checks may not reach the server behind a published port, and "" otherwise. */
+/** Returns a note of a few words if one of the checks may reach only the proxy of a published port, and "" otherwise. */
 export function proxyNote(checks: Checks): string {
-  if (checks.some(({ caveat }) => caveat?.kind === 'listener')) return 'the check cannot connect, but the port listens';
   const mayReachProxy = checks.some(({ caveat }) => caveat?.kind === 'proxy');
   return mayReachProxy ? "the check may reach only Docker's proxy" : '';
 }

@@ -18,7 +18,7 @@ import {
 } from '../base/model/index.ts';
 import type { ContainerExplanation } from '../host/registrator/index.ts';
 import type { RegistratorView } from '../http/index.ts';
-import { describeUnverified, unverifiedSinceMs } from './check-caveats.ts';
+import { describeUnverified } from './check-caveats.ts';
 import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
 import { hostFindings } from './findings/container-findings.ts';
@@ -194,10 +194,9 @@ function groupedRows(node: NodeRecords, report: ContainerReport, nowMs: number):
     const checks = checksOf(id);
     const health = healthOf([...checks, ...checksOf('')], id);
     const since = stateSinceMs([...checks, ...checksOf('')], changeOf.get(id), startedMs);
-    const sinceMs = unverifiedSinceMs(checks);
-    const unverified = sinceMs !== undefined && { unverified: describeUnverified(sinceMs, nowMs) };
+    const unverified = describeUnverified(checks, nowMs);
     const record = metaOf.has(id) ? { meta: metaOf.get(id) } : { isDeregistered: true as const };
-    return { service, checks, nodeChecks, health, since, ...record, ...unverified };
+    return { service, checks, nodeChecks, health, since, ...record, ...(unverified !== undefined && { unverified }) };
   };
 
   const usedKeys = new Set<string>();

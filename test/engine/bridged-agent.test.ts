@@ -195,6 +195,8 @@ describe.skipIf(skipReason !== undefined)("without Docker's userland proxy", { t
     await untilStatuses('db passing,shop critical');
     // Docker 29 no longer separates the bridges in this way.
     if (checks.includes('i/o timeout'))
-      expect(await machine.sh('docker exec portolan portolan ps || true')).toContain('but the port listens');
+      expect(await machine.sh('docker exec portolan portolan doctor -metadata=never || true')).toMatch(
+        /db is passing, but that is unverified[^]*userland-proxy/,
+      );
   });
 });

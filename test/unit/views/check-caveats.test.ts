@@ -44,6 +44,15 @@ test('an instance that another check has failed is not called unverified', () =>
   expect([row, findings.map(({ code }) => code)]).toEqual(['', ['check_failing']]);
 });
 
+test('an instance whose check cannot connect from the bridge has a warning with the remedy', () => {
+  const blocked = check('passing', withCaveat({ output: 'i/o timeout' }, { kind: 'listener' }));
+  expect(describeInstance(blocked)).toMatchObject({
+    row: expect.stringMatching(/^unverified: .*but the port listens/),
+    findings: [{ code: 'check_unverified', severity: 'warning', remedy: expect.stringContaining('firewall') }],
+  });
+  expect(describeInstance(blocked, check('critical', { output: 'refused' })).row).toBe('');
+});
+
 test('a check that may reach only the proxy has a note, and no warning', () => {
   const proxied = check('passing', withCaveat({ output: 'TCP connect 10.0.0.1:80: Success' }, { kind: 'proxy' }));
   expect(describeInstance(proxied)).toEqual({ row: '', findings: [] });
