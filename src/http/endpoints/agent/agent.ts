@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { compileFilter, encodeGoJson, FilterError } from '../../../base/codec/index.ts';
 import { type LogLevel, sleep } from '../../../base/interfaces/index.ts';
-import { filterSliced, runSliced } from '../../../base/lib/index.ts';
+import { filterSliced, memoize, runSliced } from '../../../base/lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -304,22 +304,14 @@ function raise(error: unknown): never {
   throw error;
 }
 
-const contentHashes = new WeakMap<NodeService, string>();
 /** The number of hex digits in a content hash, which gives 64 bits as in Consul. */
 const contentHashDigits = 16;
 
 /** Returns an opaque hash that changes whenever the service definition changes. */
-function contentHash(service: NodeService): string {
-  let hash = contentHashes.get(service);
-  if (hash === undefined) {
-    hash = createHash('sha256')
-      .update(encodeGoJson(agentServiceView(service)))
-      .digest('hex');
-    hash = hash.slice(0, contentHashDigits);
-    contentHashes.set(service, hash);
-  }
-  return hash;
-}
+const contentHash = memoize((service: NodeService): string => {
+  const encoded = encodeGoJson(agentServiceView(service));
+  return createHash('sha256').update(encoded).digest('hex').slice(0, contentHashDigits);
+});
 
 /**
  * Returns one local service. If the `hash` parameter equals the service's current content hash, the request blocks

@@ -46,9 +46,7 @@ function byId(api: EndpointContext, request: ApiRequest): HttpResponse {
     return json(request, body, [reasonHeader(reason)], 404);
   }
   const { status, view } = healthOf(api, service);
-  return wantsText(request)
-    ? plain(statusCodes[status], status)
-    : healthResponse(request, statusCodes[status], status, view);
+  return healthResponse(request, statusCodes[status], status, view);
 }
 
 function byName(api: EndpointContext, request: ApiRequest): HttpResponse {
@@ -64,7 +62,6 @@ function byName(api: EndpointContext, request: ApiRequest): HttpResponse {
     code = statusCodes[status];
     reason = status;
   }
-  if (wantsText(request)) return plain(code, reason);
   const views = found.map(({ view }) => view);
   return healthResponse(request, code, reason, views);
 }
@@ -99,10 +96,7 @@ function reasonHeader(reason: string): Header {
   return ['X-Consul-Reason', headerValue(reason)];
 }
 
-function plain(status: number, reason: string): HttpResponse {
-  return { status, headers: [['Content-Type', 'text/plain'], reasonHeader(reason)], body: new Body(reason) };
-}
-
 function healthResponse(request: ApiRequest, status: number, reason: string, view: unknown): HttpResponse {
-  return json(request, view, [reasonHeader(reason)], status);
+  if (!wantsText(request)) return json(request, view, [reasonHeader(reason)], status);
+  return { status, headers: [['Content-Type', 'text/plain'], reasonHeader(reason)], body: new Body(reason) };
 }

@@ -15,6 +15,7 @@ import {
   type NamedCaller,
   signingRateExceeded,
   spiffeUri,
+  type WriteRequest,
 } from '../../../base/model/index.ts';
 import { boundedKey } from '../../../cluster/server/index.ts';
 import type { AgentApi } from '../../agent-api.ts';
@@ -43,39 +44,27 @@ interface CachedLeaf {
   readonly skewRetryAtMs: number;
 }
 
+interface LeafCacheDeps {
+  readonly caller: NamedCaller;
+  readonly cache: CachedCaller;
+  readonly clock: Clock;
+  readonly agent?: Pick<AgentApi, 'acl'>;
+}
+
 export class LeafCertificateCache {
-  readonly #caller: NamedCaller;
-  readonly #cache: CachedCaller;
-  readonly #clock: Clock;
-  readonly #agent: Pick<AgentApi, 'acl'> | undefined;
+  readonly #deps: LeafCacheDeps;
   readonly #leaves = new BoundedMap<CachedLeaf>({ entriesMax: certificatesMax });
 
-  constructor({
-    caller,
-    cache,
-    clock,
-    agent,
-  }: {
-    readonly caller: NamedCaller;
-    readonly cache: CachedCaller;
-    readonly clock: Clock;
-    readonly agent?: Pick<AgentApi, 'acl'>;
-  }) {
-    this.#caller = caller;
-    this.#cache = cache;
-    this.#clock = clock;
-    this.#agent = agent;
+  constructor(deps: LeafCacheDeps) {
+    this.#deps = deps;
   }
 
   /**
    * Returns the certificate of a service and whether it came from the cache.
    * @throws CallError if the servers reject the request.
    */
-  async get(
-    service: string,
-    target: { readonly Datacenter: string; readonly Token?: string },
-  ): Promise<{ readonly leaf: LeafCertificate; readonly hit: boolean }> {
-    const { reply } = await this.#cache.read('ConnectCA.Roots', target);
+  async get(service: string, target: WriteRequest): Promise<{ readonly leaf: LeafCertificate; readonly hit: boolean }> {
+    const { reply } = await this.#deps.cache.read('ConnectCA.Roots', target);
     const { ActiveRootID, TrustDomain } = reply;
     const key = boundedKey(JSON.stringify([target.Datacenter, target.Token ?? '', service]));
     // If the token has lost its permission, the cached certificate is evicted. A new one is then requested from the
@@ -95,20 +84,20 @@ export class LeafCertificateCache {
       if (!isRateLimited || cached === undefined || this.#isExpired(cached.leaf)) throw error;
       return { leaf: cached.leaf, hit: true };
     }
-    const isSkewed = isIssuedInFuture(Date.parse(leaf.ValidAfter), this.#clock.wallMs());
-    const skewRetryAtMs = this.#clock.monotonicMs() + (isSkewed ? skewRetryMs : 0);
+    const isSkewed = isIssuedInFuture(Date.parse(leaf.ValidAfter), this.#deps.clock.wallMs());
+    const skewRetryAtMs = this.#deps.clock.monotonicMs() + (isSkewed ? skewRetryMs : 0);
     this.#leaves.set(key, { leaf, rootId: ActiveRootID, skewRetryAtMs });
     return { leaf, hit: false };
   }
 
   /** Returns the time until a certificate should be requested again, in ms. It is always positive. */
   renewalDelayMs(leaf: LeafCertificate): number {
-    const remainingMs = Math.ceil(renewalTimeMs(leaf) - this.#clock.wallMs());
+    const remainingMs = Math.ceil(renewalTimeMs(leaf) - this.#deps.clock.wallMs());
     return remainingMs > 0 ? remainingMs : renewalRetryMs;
   }
 
   async #isPermitted(service: string, token: string): Promise<boolean> {
-    const acl = this.#agent?.acl;
+    const acl = this.#deps.agent?.acl;
     if (acl?.enabled !== true) return true;
     return await acl.resolve(token).then(
       (authorizer) => authorizer?.may('service:write', service) !== false,
@@ -117,20 +106,16 @@ export class LeafCertificateCache {
   }
 
   #needsRenewal({ leaf, skewRetryAtMs }: CachedLeaf): boolean {
-    const nowMs = this.#clock.wallMs();
-    if (isIssuedInFuture(Date.parse(leaf.ValidAfter), nowMs)) return this.#clock.monotonicMs() >= skewRetryAtMs;
+    const nowMs = this.#deps.clock.wallMs();
+    if (isIssuedInFuture(Date.parse(leaf.ValidAfter), nowMs)) return this.#deps.clock.monotonicMs() >= skewRetryAtMs;
     return nowMs >= renewalTimeMs(leaf);
   }
 
   #isExpired({ ValidBefore }: LeafCertificate): boolean {
-    return this.#clock.wallMs() >= Date.parse(ValidBefore);
+    return this.#deps.clock.wallMs() >= Date.parse(ValidBefore);
   }
 
-  async #issue(
-    service: string,
-    trustDomain: string,
-    target: { readonly Datacenter: string; readonly Token?: string },
-  ): Promise<LeafCertificate> {
+  async #issue(service: string, trustDomain: string, target: WriteRequest): Promise<LeafCertificate> {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const uri = spiffeUri({
       kind: 'service',
@@ -140,7 +125,7 @@ export class LeafCertificateCache {
       service,
     });
     const CSR = await makeCertificateRequest(privateKey, service, { uri });
-    const issued = await this.#caller.call('ConnectCA.Sign', { ...target, CSR });
+    const issued = await this.#deps.caller.call('ConnectCA.Sign', { ...target, CSR });
     return { ...issued, PrivateKeyPEM: privateKey.export({ type: 'sec1', format: 'pem' }) };
   }
 }

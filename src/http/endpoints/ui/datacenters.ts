@@ -7,7 +7,8 @@ import type { CheckServiceNode, ReplicationState, WriteRequest } from '../../../
 import type { EndpointContext } from '../../endpoint-context.ts';
 import type { Endpoint } from '../../endpoint.ts';
 import { parseTarget } from '../../read-options.ts';
-import { json } from '../../response.ts';
+import type { ApiRequest } from '../../request.ts';
+import { type HttpResponse, json } from '../../response.ts';
 
 /** The timeout per datacenter (ms), enough for several round trips around the world. */
 const timeoutMs = 2_000;
@@ -31,23 +32,16 @@ export interface DatacenterView {
 }
 
 export function datacenterEndpoints(api: EndpointContext): readonly Endpoint[] {
-  return [
-    {
-      pattern: '/v1/internal/ui/datacenters',
-      methods: {
-        GET: async (request) => {
-          const target = parseTarget(request, api.options());
-          const names = await api.caller.call('Catalog.ListDatacenters', {});
-          const states = await Promise.all(names.map((Datacenter) => stateOf(api, { ...target, Datacenter })));
-          const primary = states.find((state) => state.primary !== undefined)?.primary;
-          return json(
-            request,
-            states.map(({ view }): DatacenterView => ({ ...view, Primary: view.Name === primary })),
-          );
-        },
-      },
-    },
-  ];
+  return [{ pattern: '/v1/internal/ui/datacenters', methods: { GET: (request) => listDatacenters(api, request) } }];
+}
+
+async function listDatacenters(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
+  const target = parseTarget(request, api.options());
+  const names = await api.caller.call('Catalog.ListDatacenters', {});
+  const states = await Promise.all(names.map((Datacenter) => stateOf(api, { ...target, Datacenter })));
+  const primary = states.find((state) => state.primary !== undefined)?.primary;
+  const views = states.map(({ view }): DatacenterView => ({ ...view, Primary: view.Name === primary }));
+  return json(request, views);
 }
 
 interface State {

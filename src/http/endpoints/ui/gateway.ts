@@ -4,7 +4,7 @@
  */
 import type { GatewayService, QueryMeta, ServiceInfo } from '../../../base/model/index.ts';
 import type { EndpointContext } from '../../endpoint-context.ts';
-import type { Endpoint } from '../../endpoint.ts';
+import type { Endpoint, Handler } from '../../endpoint.ts';
 import { jsonList } from '../../json/cached-list-encoders.ts';
 import { ServiceRowEncoder } from '../../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../../read-options.ts';
@@ -15,17 +15,11 @@ import { summarizeServices } from './service-summary.ts';
 import { readWithStaleFallback } from './nodes.ts';
 
 export function gatewayEndpoints(api: EndpointContext): readonly Endpoint[] {
-  const get = (
-    pattern: RouteWith<'GET'>,
-    handler: (api: EndpointContext, request: ApiRequest) => Promise<HttpResponse>,
-  ): Endpoint => ({
-    pattern,
-    methods: { GET: (request) => handler(api, request) },
-  });
+  const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({ pattern, methods: { GET: handler } });
   return [
-    get('/v1/catalog/gateway-services/', gatewayServices),
-    get('/v1/internal/ui/services', serviceSummaries),
-    get('/v1/internal/ui/gateway-services-nodes/', gatewaySummaries),
+    get('/v1/catalog/gateway-services/', (request) => gatewayServices(api, request)),
+    get('/v1/internal/ui/services', (request) => serviceSummaries(api, request)),
+    get('/v1/internal/ui/gateway-services-nodes/', (request) => gatewaySummaries(api, request)),
   ];
 }
 
