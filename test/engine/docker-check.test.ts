@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { type Checks, createChecks } from '../../src/host/checks/index.ts';
+import { CheckManager } from '../../src/host/checks/index.ts';
 import type { ExecResult } from '../../src/base/interfaces/index.ts';
 import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
@@ -62,16 +62,16 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   }
 
   describe('a docker check', () => {
-    let running: Checks | undefined;
+    let running: CheckManager | undefined;
 
     afterEach(async () => {
       await running?.stop();
     });
 
-    function start(): { checks: Checks; statuses: string[] } {
+    function start(): { checks: CheckManager; statuses: string[] } {
       const statuses: string[] = [];
       const clock = new SystemClock();
-      const checks = createChecks({
+      const checks = new CheckManager({
         clock,
         random: new SeededRandom(1),
         logger: recordingLogger().logger,

@@ -7,7 +7,7 @@ import { createAliasSource } from '../../src/agent/local/alias-source.ts';
 import { AntiEntropy, type NodeIdentity } from '../../src/agent/local/anti-entropy.ts';
 import { LocalState } from '../../src/agent/local/local-state.ts';
 import { Registry } from '../../src/agent/local/registry.ts';
-import { createChecks } from '../../src/host/checks/index.ts';
+import { CheckManager } from '../../src/host/checks/index.ts';
 import { loadConfig } from '../../src/base/config/index.ts';
 import { type AgentApi, createHttpServer, httpOptionDefaults } from '../../src/http/index.ts';
 import type { CallReply, NamedCaller } from '../../src/base/model/index.ts';
@@ -69,7 +69,7 @@ function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settin
     options: { checkUpdateIntervalMs: config.checkUpdateIntervalMs, discardCheckOutput: false },
     onDirty: () => holder.sync?.trigger(),
   });
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random,
     logger,

@@ -1,5 +1,5 @@
 /** Creates the components for this host's services: local state, checks, anti-entropy, events and the registrators. */
-import { type CheckTls, createChecks } from '../../host/checks/index.ts';
+import { CheckManager, type CheckTls } from '../../host/checks/index.ts';
 import type { ClusterPorts } from '../../host/cluster-ports/index.ts';
 import { EcsIntrospection } from '../../host/environment/index.ts';
 import type { ClusterPortTable } from '../../base/interfaces/index.ts';
@@ -96,7 +96,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   });
   const persistedTokens = new PersistedDefaultTokens(() => tokens.user);
   const watches = new ListenerWatches(clock);
-  const checks = createChecks({
+  const checks = new CheckManager({
     watches,
     clock,
     random,

@@ -7,7 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../base/codec/index.ts';
 import type { Clock, Logger, ProblemReporter, Random, Timer } from '../../base/interfaces/index.ts';
-import { backoffMs, forEachSliced, pacer, readinessMessages, runSliced } from '../../base/lib/index.ts';
+import { backoffMs, forEachSliced, pacer, readinessMessages, runSliced, waitAtMost } from '../../base/lib/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -279,13 +279,7 @@ export class AntiEntropy {
   /** Like {@link syncChanges}, but for API requests: it waits for a limited time. */
   async waitForSync(): Promise<void> {
     const sent = this.syncChanges();
-    await new Promise<void>((resolve) => {
-      const timer = this.#clock.after(this.#areServersDown ? outageSyncWaitMs : syncWaitMs, resolve);
-      void sent.then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await waitAtMost(this.#clock, this.#areServersDown ? outageSyncWaitMs : syncWaitMs, sent);
   }
 
   get #idle(): boolean {
@@ -516,14 +510,10 @@ export class AntiEntropy {
    */
   #dirtyChecksByService(): Iterable<readonly string[]> {
     const { dirtyChecks, checks } = this.#state;
-    const groups = new Map<string, string[]>();
-    for (const id of dirtyChecks) {
+    const groups = Map.groupBy(dirtyChecks, (id) => {
       const serviceId = checks.get(id)?.check.ServiceID ?? '';
-      const key = serviceId === '' ? `check ${id}` : `service ${serviceId}`;
-      const group = groups.get(key);
-      if (group === undefined) groups.set(key, [id]);
-      else group.push(id);
-    }
+      return serviceId === '' ? `check ${id}` : `service ${serviceId}`;
+    });
     return groups.values();
   }
 
@@ -822,14 +812,8 @@ export class AntiEntropy {
     if (isDenied && service !== undefined && readServiceMeta(service.Meta).isOptionalAlias) {
       this.#blocked.deniedOptional(key, reason);
       const fix = `to use it, grant service:write on "${service.Service}" to the token`;
-      this.#logger[known || accessorID === undefined ? 'debug' : 'warn'](
-        `the alias ${service.Service} is not registered`,
-        {
-          ...fields,
-          accessorID,
-          fix,
-        },
-      );
+      const level = known || accessorID === undefined ? 'debug' : 'warn';
+      this.#logger[level](`the alias ${service.Service} is not registered`, { ...fields, accessorID, fix });
       return;
     }
     if (isOutOfMemory) {
@@ -890,7 +874,7 @@ function queueRemoval(removals: Map<string, Removal>, id: string): void {
 
 /** Drops the queued removals that the servers rejected, if the catalog no longer contains the item. */
 function dropObsoleteRemovals(removals: Map<string, Removal>, remoteIds: ReadonlySet<string>): void {
-  for (const [id, { isRejected: isRefused }] of removals) if (isRefused && !remoteIds.has(id)) removals.delete(id);
+  for (const [id, { isRejected }] of removals) if (isRejected && !remoteIds.has(id)) removals.delete(id);
 }
 
 /** Returns the tagged addresses that servers of Consul 1.9 and later add to mesh services, such as `consul-virtual`. */

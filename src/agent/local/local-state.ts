@@ -198,8 +198,7 @@ export class LocalState {
 
   /** Like {@link onChange}, but only for changes to one service, its checks and the node's checks. */
   onChangeOf(serviceId: string, callback: () => void): () => void {
-    const listeners = this.#listenersOf.get(serviceId) ?? new Set();
-    this.#listenersOf.set(serviceId, listeners.add(callback));
+    const listeners = this.#listenersOf.getOrInsert(serviceId, new Set()).add(callback);
     return () => {
       if (listeners.delete(callback) && listeners.size === 0) this.#listenersOf.delete(serviceId);
     };
@@ -296,8 +295,7 @@ export class LocalState {
     this.detailChanges.increment();
     this.#checkRecords.set(check.CheckID, check);
     this.#checkSpellings.add(check.CheckID);
-    const ids = this.#checksOfService.get(check.ServiceID) ?? new Set<string>();
-    this.#checksOfService.set(check.ServiceID, ids.add(check.CheckID));
+    this.#checksOfService.getOrInsert(check.ServiceID, new Set()).add(check.CheckID);
     this.removedChecks.delete(check.CheckID);
     this.dirtyChecks.add(check.CheckID);
     const detailed = detailedCheckOf({ check, details });

@@ -23,8 +23,6 @@ import {
 } from './persisted-documents.ts';
 import { type LoadedFile, pathOf, type PersistedDirectory, PersistedFileNames } from './persisted-file-names.ts';
 
-export type { PersistedCheckState, PersistedService };
-
 /**
  * Thrown when a registration or removal has taken effect but could not be saved to disk, so a restart would undo it.
  */

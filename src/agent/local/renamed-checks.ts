@@ -15,17 +15,11 @@ export function findRenamedChecks(
   before: readonly DefinedCheck[],
   after: readonly DefinedCheck[],
 ): ReadonlyMap<string, string> {
-  const formerIds = new Map<string, string[]>();
-  for (const { check, definition } of unmatched(before, after).toReversed()) {
-    const key = keyOf(definition);
-    const ids = formerIds.get(key) ?? [];
-    ids.push(check.CheckID);
-    formerIds.set(key, ids);
-  }
+  const former = Map.groupBy(unmatched(before, after).toReversed(), ({ definition }) => keyOf(definition));
   const renames = new Map<string, string>();
-  if (formerIds.size === 0) return renames;
+  if (former.size === 0) return renames;
   for (const { check, definition } of unmatched(after, before)) {
-    const formerId = formerIds.get(keyOf(definition))?.pop();
+    const formerId = former.get(keyOf(definition))?.pop()?.check.CheckID;
     if (formerId !== undefined) renames.set(formerId, check.CheckID);
   }
   return renames;

@@ -19,8 +19,6 @@ import type { Clock, ContainerInspect, FileStore, Logger } from '../../base/inte
 import { fieldsOf, StateFile, waitAtMost } from '../../base/lib/index.ts';
 import {
   type CheckDefinition,
-  emptyCheckDefinition,
-  type HealthCheck,
   readServiceMeta,
   restoredCheckPrefix,
   serfHealthCheckId,
@@ -34,6 +32,7 @@ import {
   type RegistratorDeps,
 } from '../../host/registrator/index.ts';
 import type { AntiEntropy, CatalogEntries, SyncObserver } from './anti-entropy.ts';
+import { checkRegistration } from './definition-conversion.ts';
 import type { LocalState } from './local-state.ts';
 import type { WithdrawnServices } from './withdrawn-services.ts';
 
@@ -290,22 +289,9 @@ export class RestoredContainers implements SyncObserver {
     const entry = state.services.get(serviceId);
     const CheckID = restoredCheckPrefix + serviceId;
     if (entry?.origin !== 'registrator' || state.checks.has(CheckID)) return;
-    const check: HealthCheck = {
-      Node: nodeName,
-      CheckID,
-      Name: 'Restored registration',
-      Status: 'critical',
-      Notes: '',
-      Output: withdrawn.has(serviceId) ? checkOutputAfterLeave : checkOutput,
-      ServiceID: serviceId,
-      ServiceName: entry.service.Service,
-      ServiceTags: entry.service.Tags,
-      Type: '',
-      Definition: emptyCheckDefinition,
-      CreateIndex: 0,
-      ModifyIndex: 0,
-    };
-    state.setCheck({ check, definition: undefined, token: entry.token, origin: 'registrator' });
+    const Output = withdrawn.has(serviceId) ? checkOutputAfterLeave : checkOutput;
+    const { check } = checkRegistration(nodeName, entry.service, { id: CheckID, name: 'Restored registration' });
+    state.setCheck({ check: { ...check, Output }, definition: undefined, token: entry.token, origin: 'registrator' });
   }
 
   #setRestoring(isRestoring: boolean): void {

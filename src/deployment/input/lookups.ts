@@ -8,10 +8,7 @@ import { hostKeyOf } from './unknown-hosts.ts';
 export function indexBy<T, K>(items: Iterable<T>, keysOf: (item: T) => readonly K[]): (key: K) => readonly T[] {
   const groups = new Map<K, T[]>();
   for (const item of items) {
-    for (const key of new Set(keysOf(item))) {
-      if (!groups.has(key)) groups.set(key, []);
-      groups.get(key)!.push(item);
-    }
+    for (const key of new Set(keysOf(item))) groups.getOrInsert(key, []).push(item);
   }
   return (key) => groups.get(key) ?? [];
 }

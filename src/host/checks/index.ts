@@ -1,7 +1,7 @@
 export { type AliasedCheck, type AliasResult, type AliasSource, type AliasView } from './alias.ts';
 export { type BridgeNetwork, hostNames } from './bridge-advice.ts';
 export { readBody, sendRequest } from './runners/http-exchange.ts';
-export { type Checks, type ChecksDeps, CheckTypeError, createChecks } from './check-manager.ts';
+export { CheckManager, type ChecksDeps, CheckTypeError } from './check-manager.ts';
 export type { FirstRun, StatusReport } from './core/messages.ts';
 export type { FindPublisher } from './proxy/port-publisher.ts';
 export { findPublishedPort } from './proxy/published-port.ts';

@@ -6,7 +6,7 @@ import { PersistedDefaultTokens } from '../../../src/agent/local/persisted-defau
 import { createInstanceLookup, createLocalBackend } from '../../../src/agent/local/registrator-backend.ts';
 import { Registry } from '../../../src/agent/local/registry.ts';
 import { EngineError, type EngineEvent } from '../../../src/base/interfaces/index.ts';
-import { createChecks } from '../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../src/host/checks/index.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import {
   createRegistrator,
@@ -73,7 +73,7 @@ export async function agentOnHost(
     memberCount: () => 1,
     isLimited: () => false,
   });
-  const checks = createChecks({
+  const checks = new CheckManager({
     ...common,
     processRunner: { run: unused },
     engines: [engine],

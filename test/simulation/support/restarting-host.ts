@@ -7,7 +7,7 @@ import { createLocalBackend } from '../../../src/agent/local/registrator-backend
 import { Registry } from '../../../src/agent/local/registry.ts';
 import { type EngineRun, RestoredContainers } from '../../../src/agent/local/restored-containers.ts';
 import { WithdrawnServices } from '../../../src/agent/local/withdrawn-services.ts';
-import { createChecks } from '../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../src/host/checks/index.ts';
 import { EngineError, sleep } from '../../../src/base/interfaces/index.ts';
 import { CallError, type NamedCaller, noKnownServers } from '../../../src/base/model/index.ts';
 import { createRegistrator, type RegistratorOptions } from '../../../src/host/registrator/index.ts';
@@ -129,7 +129,7 @@ export class RestartingHost {
     const options = { checkUpdateIntervalMs: 0, discardCheckOutput: false };
     const state = new LocalState({ ...common, options, onDirty: () => sync.trigger() });
     const sync: AntiEntropy = new AntiEntropy({ ...common, state, caller, node: () => node, memberCount: () => 2 });
-    const checks = createChecks({
+    const checks = new CheckManager({
       ...common,
       processRunner: { run: () => Promise.reject(new Error('no check runs a process')) },
       engines: [],

@@ -3,7 +3,7 @@ import { AntiEntropy } from '../../../../src/agent/local/anti-entropy.ts';
 import { LocalState } from '../../../../src/agent/local/local-state.ts';
 import { Persistence } from '../../../../src/agent/local/persistence.ts';
 import { Registry } from '../../../../src/agent/local/registry.ts';
-import { type ChecksDeps, createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager, type ChecksDeps } from '../../../../src/host/checks/index.ts';
 import type { ProcessRunner } from '../../../../src/base/interfaces/index.ts';
 import type { NamedCaller } from '../../../../src/base/model/index.ts';
 import { createServer, MemoryLog } from '../../../../src/cluster/server/index.ts';
@@ -53,7 +53,7 @@ export function build(
     onDirty: () => holder.sync?.(),
   });
   const caller: NamedCaller = server.caller;
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random,
     logger: silentLogger,

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import type { ProcessResult } from '../../../../src/base/interfaces/index.ts';
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import type { AliasResult } from '../../../../src/host/checks/alias.ts';
-import { type CheckTls, createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager, type CheckTls } from '../../../../src/host/checks/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { silentMetrics } from '../../../helpers/metrics.ts';
 import { listenUntilTestEnds, serveBytes } from '../../../helpers/mock-targets.ts';
@@ -23,7 +23,7 @@ function setUp(result: Partial<ProcessResult> = {}) {
   const statuses: string[] = [];
   const timeoutsMs: number[] = [];
   const watches = new Map<string, (view: AliasResult) => void>();
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     logger,
     random: new SeededRandom(1),

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { type Checks, type ChecksDeps, createChecks, runsMaxPerType } from '../../../../src/host/checks/index.ts';
+import { CheckManager, type ChecksDeps, runsMaxPerType } from '../../../../src/host/checks/index.ts';
 import { cleanupWaitMsMax, slotHoldMsMax } from '../../../../src/host/checks/interval-check.ts';
 import type { ProcessResult, ProcessRunner } from '../../../../src/base/interfaces/index.ts';
 import { sleep } from '../../../../src/base/interfaces/index.ts';
@@ -37,14 +37,14 @@ class FakeProcessRunner implements ProcessRunner {
 let clock: VirtualClock;
 let programs: FakeProcessRunner;
 let engine: FakeEngine;
-let checks: Checks;
+let checks: CheckManager;
 let statuses: string[];
 let lines: LogLine[];
 
-function create(more: Partial<ChecksDeps> = {}): Checks {
+function create(more: Partial<ChecksDeps> = {}): CheckManager {
   const log = recordingLogger();
   lines = log.lines;
-  return createChecks({
+  return new CheckManager({
     clock,
     random: new SeededRandom(1),
     logger: log.logger,

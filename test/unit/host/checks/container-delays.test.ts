@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import { type DockerEngine, EngineError, type ExecResult, sleep } from '../../../../src/base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../../src/base/model/index.ts';
-import { createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -21,7 +21,7 @@ async function setUp(isFromLabels = true) {
   const exec = vi.fn(async () => exitWith(0));
   const engine: Partial<DockerEngine> = { exec, version: vi.fn().mockResolvedValue({}) };
   const statuses: string[] = [];
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random: new SeededRandom(1),
     logger: recordingLogger().logger,

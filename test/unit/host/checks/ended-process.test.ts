@@ -1,7 +1,7 @@
 // While Docker gives no result, only the end of the container's process fails a command.
 import { expect, test, vi } from 'vitest';
 import { type DockerEngine, EngineError, type ProcessState, sleep } from '../../../../src/base/interfaces/index.ts';
-import { createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -18,7 +18,7 @@ async function setUp(container = 'c'.repeat(64), state: ProcessState = 'running'
     processStateOf: vi.fn(async () => state),
   };
   const last = { status: '', output: '', basis: '', caveat: undefined as unknown };
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random: Object.assign(new SeededRandom(1), { next: () => 0.5 }),
     logger: recordingLogger().logger,

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import type { DockerEngine, ExecResult } from '../../../../src/base/interfaces/index.ts';
-import { createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -21,7 +21,7 @@ test('a Docker check follows the current setting, and releases the shell when it
   };
   let isEnabled = false;
   const outputs: string[] = [];
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random: new SeededRandom(1),
     logger: recordingLogger().logger,

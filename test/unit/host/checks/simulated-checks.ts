@@ -1,6 +1,6 @@
 /** A check executor on a virtual clock. Its programs and its Docker engine are simulated, and it opens no connection. */
 import { type DockerEngine, type ProcessRunner, sleep } from '../../../../src/base/interfaces/index.ts';
-import { type ChecksDeps, createChecks, type FirstRun } from '../../../../src/host/checks/index.ts';
+import { CheckManager, type ChecksDeps, type FirstRun } from '../../../../src/host/checks/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { silentMetrics } from '../../../helpers/metrics.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -36,7 +36,7 @@ export function simulateChecks(programs: (name: string) => Program = () => ({}),
     exec: (_container, { argv, timeoutMs, outputBytesMax }, signal) =>
       run(argv, { timeoutMs, outputBytesMax, signal: signal! }),
   };
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     logger,
     random: Object.assign(new SeededRandom(1), { next: () => 0.5 }),

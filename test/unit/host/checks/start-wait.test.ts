@@ -9,12 +9,12 @@ import {
   type ExecResult,
 } from '../../../../src/base/interfaces/index.ts';
 import { stateNotePrefixes } from '../../../../src/base/model/index.ts';
-import { type Checks, createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../../src/host/checks/index.ts';
 import { recordingLogger, recordingMetrics } from '../../../helpers/components/checks.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-type Initial = Partial<Parameters<Checks['add']>[2]>;
+type Initial = Partial<Parameters<CheckManager['add']>[2]>;
 
 const exitWith = (exitCode: number, text = ''): ExecResult => ({
   exitCode,
@@ -57,7 +57,7 @@ function setUp(
       return exitWith(container.exitCode);
     },
   };
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random: new SeededRandom(1),
     logger: recordingLogger().logger,

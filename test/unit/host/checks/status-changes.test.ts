@@ -1,6 +1,6 @@
 // The rules by which a sequence of results changes the status of a check.
 import { expect, test } from 'vitest';
-import { createChecks } from '../../../../src/host/checks/index.ts';
+import { CheckManager } from '../../../../src/host/checks/index.ts';
 import type { ProcessResult } from '../../../../src/base/interfaces/index.ts';
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -23,7 +23,7 @@ async function statusesAfter(thresholds: CheckDefinition, restored: string, resu
     const exitCode = exitCodes[results.charAt(beforeEachRun.push(status) - 1)] ?? 0;
     return { exitCode, signal: null, output: new Uint8Array(), outputBytesTotal: 0, timedOut: false };
   };
-  const checks = createChecks({
+  const checks = new CheckManager({
     clock,
     random: new SeededRandom(1),
     logger: recordingLogger().logger,
