@@ -104,6 +104,17 @@ test('crashes that a restart has ended do not displace one that lasts from the l
   expect(ledger.exits(3_000).exits[0]).toMatchObject({ container: 'a', hasRestarted: false });
 });
 
+test.each([
+  ['the newest of more than 100 crashes', 3, 1],
+  ['a crash before 100 finished jobs', 1, 0],
+])('the list keeps %s', (_, seconds, exitCode) => {
+  const ledger = new Ledger(0);
+  record(ledger, 0, 'start');
+  for (let number = 0; number < 100; number++) record(ledger, 2, 'die', `web${number}`, { exitCode });
+  record(ledger, seconds, 'die');
+  expect(ledger.exits(4_000).exits.map(({ container }) => container)).toContain('a');
+});
+
 test('the exit that begins a loop is not a repetition, so that the timeline keeps it', () => {
   const ledger = new Ledger(0);
   const exits = [1, 2, 3, 4].flatMap((seconds) => {

@@ -60,6 +60,11 @@ test.each([
 test.each([
   ['tasks that replace each other', 'start, die 1, as b, start, die 1, as c, start, die 1', [undefined, undefined, 3]],
   [
+    'replicas that each restart',
+    'as b, start, die 1, start, as a, start, die 1, start, die 1, as b, die 1, start, die 1',
+    [2, 3],
+  ],
+  [
     'replicas that crash together',
     'start, as b, start, as c, start, die 1, as b, die 1, as a, die 1',
     [undefined, undefined, undefined],
@@ -111,6 +116,7 @@ test('a container that exits before it is registered is listed only if a label n
   const labels = { SERVICE_80_NAME: 'orders' };
   expect(await play('die 1', { services: [], labels })).toMatchObject([{ services: ['orders'] }]);
   expect(await play('die 1', { services: [], labels: { ...labels, 'portolan.ignore': 'true' } })).toEqual([]);
+  expect(await play('start, list, die 1', { services: [] })).toEqual([]);
   expect(await play('die 1', { services: [] })).toEqual([]);
   expect(await play('die 1', { services: [], labels: { ...labels, 'com.docker.compose.oneoff': 'True' } })).toEqual([]);
 });

@@ -86,6 +86,23 @@ test('the services of a container are not replaced by those in the file of an ea
   expect(ledger.exits(220_000).exits).toMatchObject([{ services: ['orders'] }]);
 });
 
+test('a stop in the file of an earlier process does not apply to a container that was seen running since', () => {
+  const ledger = afterList();
+  ledger.restore({ a: { ending: 'stopped', exitedMs: 2_000 } });
+  expect(ledger.recover(crashed, at(220))).toMatchObject([{ event: { cause: 'crashed' } }]);
+});
+
+test('a run that 0.10.0 has stored without services is kept until the first list', () => {
+  const [ledger, stored] = [new Ledger(0), { startedMs: 1_000, ending: 'stopped' } as const];
+  ledger.restore({ a: stored });
+  expect(ledger.storedRuns(0)['a']).toEqual(stored);
+});
+
+test('a missed restart is recovered only for a container with a service', () => {
+  const restarted = container('running', { ...runOf(211, 210), restarts: 1 });
+  expect([afterList(), new Ledger(0)].map((ledger) => ledger.hasMissedExit(restarted))).toEqual([true, false]);
+});
+
 test.each<[string, Inspection, boolean]>([
   ['is older than the agent', container('exited', runOf(1, 2)), true],
   ['is newer than the agent', container('exited', runOf(101, 102)), false],

@@ -71,18 +71,26 @@ test.each<[string, history: string, Setup, fault: string | undefined]>([
     {},
     'restart-loop',
   ],
+  [
+    'a reboot that follows the missed end of a job',
+    'as b, start, as a, start, list, wait 60, agent down, die 0, agent up, agent down, as b, die 143, reboot, start, as a, agent up',
+    { deployed: 'job' },
+    undefined,
+  ],
   ['a start long after a loop', `${crashes(3, 100)}, wait 130, start`, {}, undefined],
 ])('the fault after %s', async (_, history, setup, fault) => {
   expect((await PlayedHost.play(history, setup)).verdict.fault).toBe(fault);
 });
 
-test.each<[string, history: string, Setup, cause: string | undefined]>([
-  ['a worker that has crashed', 'start, die 3', { services: [] }, 'crashed'],
-  ['a worker that was stopped', 'start, kill 15, die 3', { services: [] }, 'stopped'],
-  ['a missed crash', 'start, wait 1, agent down, die 3, agent up', {}, 'crashed'],
-  ['an old exit', 'agent down, start, die 3, wait 1, agent up', named, undefined],
-])('the verdict has the cause of %s only if it is known', async (_, history, setup, cause) => {
-  expect((await PlayedHost.play(history, setup)).verdict.exit).toEqual({ code: 3, cause });
+test.each<[string, history: string, Setup, facts: object]>([
+  ['a worker that has crashed', 'start, die 3', { services: [] }, { cause: 'crashed' }],
+  ['a worker that was stopped', 'start, kill 15, die 3', { services: [] }, { cause: 'stopped' }],
+  ['a missed crash', 'start, wait 1, agent down, die 3, agent up', {}, { cause: 'crashed' }],
+  ['an old exit', 'agent down, start, die 3, wait 1, agent up', named, { likelyCause: 'crashed' }],
+  ['a crash long after a lack of memory', 'start, oom, wait 60, die 3', {}, { cause: 'crashed', wasOutOfMemory: true }],
+  ['a stop with a lack of memory', 'start, kill 15, die 3, oom', {}, { cause: 'stopped', wasOutOfMemory: true }],
+])('the verdict has the cause of %s only if it is known', async (_, history, setup, facts) => {
+  expect((await PlayedHost.play(history, setup)).verdict.exit).toEqual({ code: 3, ...facts });
 });
 
 test.each<[string, history: string, Setup]>([
@@ -142,6 +150,13 @@ test('the file has no container that was removed or never had a service', async 
     'b00000000000',
   ]);
   expect((await PlayedHost.play('start, die 3', { services: [] })).files.files.size).toBe(0);
+});
+
+test('the file has no ending of a container that runs again, which 0.10.0 would apply to the new run', async () => {
+  const { files } = await PlayedHost.play('start, list, die 3, start, wait 6, list', server);
+  expect(JSON.parse(files.files.get('deployed-containers.json')!)).toHaveProperty('a00000000000', {
+    services: ['orders'],
+  });
 });
 
 test('a list that lacks a container does not hide the stop that its events report', async () => {

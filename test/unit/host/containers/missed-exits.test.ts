@@ -62,6 +62,7 @@ test.each<[string, history: string, fault: string | undefined, Setup?]>([
   ['a missed crash after a reboot', `reboot, ${running}, agent down, die 1, agent up`, 'crashed'],
   ['a missed crash beside a survivor', `${beside}, ${running}, agent down, die 1, reboot, agent up`, 'crashed'],
   ['docker stop of a container and the agent', `${running}, kill 15, agent down, die 1, agent up`, undefined],
+  ['the same without its events', `${running}, kill 15, agent down, die 1, overflow, agent up`, undefined],
   ['a crash long after SIGTERM', `${running}, kill 15, wait 130, list, agent down, die 1, agent up`, 'crashed'],
   ['an end by its own stop signal while the agent is down', `${running}, agent down, die 131, agent up`, undefined],
   ['a power cut', `${running}, agent down, die 255, agent up`, undefined],
@@ -208,6 +209,14 @@ test('a missed crash that Docker has restarted has its true times, and is listed
   ]);
   expect([host.verdict, host.exits]).toMatchObject([{ state: 'running' }, [{ at, exitCode: 3, hasRestarted: true }]]);
   expect((await host.play('wait 601')).exits).toEqual([]);
+});
+
+test.each([
+  [always, []],
+  [onFailure, ['crashed']],
+])('with %j, an exit with an unknown code is not listed, and the timeline has the causes %j', async (setup, causes) => {
+  const host = await PlayedHost.play(`${running}, agent down, crash 3, start, overflow, agent up`, setup);
+  expect([host.exits, host.events.flatMap(({ cause }) => cause ?? [])]).toEqual([[], causes]);
 });
 
 test('a restart before the installation of the agent has no mark', async () => {
