@@ -66,6 +66,19 @@ test.each<[string, Sighting[], remainingSeconds: number]>([
     [batch, { at: 17, restarts: 3, exited: 7 }, { at: 18, restarts: 4, started: 17, exitCode: 1 }],
     0,
   ],
+  [
+    'a completed batch, a long delay, a run, and a failed run that no inspection has shown as running',
+    [batch, { at: 17, restarts: 3, exited: 7 }, { at: 18, restarts: 5, exitCode: 1 }],
+    0,
+  ],
+  [
+    'a long wait after a completed batch, and a run that fails',
+    [
+      { ...batch, at: 20, exited: 7 },
+      { at: 21, restarts: 4, exitCode: 1 },
+    ],
+    0,
+  ],
   ['two delayed restarts before the first inspection', [{ at: 102, restarts: 2, started: 100, exited: 90 }], 38],
   ['many restarts without a delay before the first inspection', [{ at: 0, restarts: 9 }], 0],
   ['a delay of 10 s before the first inspection', [{ at: 102, restarts: 9, started: 100, exited: 90 }], 38],
