@@ -5,7 +5,7 @@ import { useInstallation } from '../data/installation.ts';
 import { useLogin } from '../data/login.ts';
 import { settings } from '../embedded-settings.ts';
 import { manualUrl } from '../router.ts';
-import { CopyButton } from './copy-button.tsx';
+import { Snippet } from './copy-button.tsx';
 import { assumedTarget, commandOn } from './host-command.ts';
 
 /** Other hosts are assumed to be installed like this one until the user says otherwise. */
@@ -19,11 +19,7 @@ interface OnNode {
 /** @param props.command A result of `commandLine`. */
 export function CliCommand({ command, node }: OnNode & { readonly command: string }): JSX.Element {
   const target = useInstallation(node) ?? assumedTarget(isInContainer.value);
-  return (
-    <div class="snip">
-      <CopyButton text={commandOn(target, command)} />
-    </div>
-  );
+  return <Snippet text={commandOn(target, command)} />;
 }
 
 /** States what the CLI's commands on a page need. If the host's setup is only assumed, the user can correct it. */

@@ -6,7 +6,7 @@ import { announce } from './live-region.tsx';
 /** How long the "copied" confirmation is shown, in ms. */
 const doneMs = 1_500;
 
-export function CopyButton({ text, children }: { readonly text: string; readonly children?: string }): JSX.Element {
+export function CopyButton({ text }: { readonly text: string }): JSX.Element {
   const [done, setDone] = useState(false);
   const copy = async (event: MouseEvent): Promise<void> => {
     const button = event.currentTarget as HTMLElement;
@@ -25,7 +25,14 @@ export function CopyButton({ text, children }: { readonly text: string; readonly
   return (
     <button type="button" class={`copy${done ? ' done' : ''}`} data-copy={text} onClick={(event) => void copy(event)}>
       <span class="sr">Copy </span>
-      <span>{children ?? text}</span>
+      <span>{text}</span>
     </button>
   );
 }
+
+/** A command or a setting to copy, as a block of its own. */
+export const Snippet = ({ text }: { readonly text: string }): JSX.Element => (
+  <div class="snip">
+    <CopyButton text={text} />
+  </div>
+);

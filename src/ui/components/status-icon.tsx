@@ -1,6 +1,6 @@
 /** Status indicators. Each state has a shape, a colour and a word, because some users cannot distinguish colours. */
-import type { ComponentChildren, JSX } from 'preact';
-import { isHealthy, type State, stateName } from '../../views/index.ts';
+import type { JSX } from 'preact';
+import type { State } from '../../views/index.ts';
 
 const shapes: Readonly<Record<State, JSX.Element>> = {
   passing: <circle cx="8" cy="8" r="4.5" />,
@@ -45,27 +45,5 @@ export function DividerIcon({ state }: { readonly state: State }): JSX.Element {
         {shapes[state]}
       </g>
     </svg>
-  );
-}
-
-/** The name of a state. Problems are highlighted. */
-function StatusText({ state }: { readonly state: State }): JSX.Element {
-  return isHealthy(state) ? <>{stateName(state)}</> : <b class={stateClasses[state]}>{stateName(state)}</b>;
-}
-
-export function Health(props: {
-  readonly state: State;
-  readonly since?: string;
-  readonly line?: ComponentChildren;
-}): JSX.Element {
-  const { state, since = '', line } = props;
-  return (
-    <>
-      <span class="is">
-        <StatusText state={state} />
-        {since !== '' && <span class="muted"> {since}</span>}
-      </span>
-      {line !== undefined && line !== '' && <small class={isHealthy(state) ? 'calm' : ''}>{line}</small>}
-    </>
   );
 }

@@ -1,5 +1,6 @@
 /** A text filter and a choice of states for a list. Both are stored in the URL. */
 import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
 import { navigate, query } from '../../router.ts';
 
 /** Returns the URL of the current page with changed query parameters. An empty value removes a parameter. */
@@ -24,12 +25,20 @@ export function matchesTerms(terms: readonly string[], texts: readonly string[])
   return terms.every((term) => texts.some((text) => text.toLowerCase().includes(term)));
 }
 
+/** Returns the items that match the filter in the URL. `textsOf` may change only together with `items`. */
+export function useMatching<T>(items: readonly T[], textsOf: (item: T) => readonly string[]): readonly T[] {
+  return useMemo(() => {
+    const terms = termsOf(filterText());
+    return items.filter((item) => matchesTerms(terms, textsOf(item)));
+  }, [items, filterText()]);
+}
+
 /** The predicates of the selectable states, by name. */
 export type StateFilters<T> = Readonly<Record<string, (item: T) => boolean>>;
 
-export function inSelectedState<T>(items: readonly T[], states: StateFilters<T>): readonly T[] {
+export function useInSelectedState<T>(items: readonly T[], states: StateFilters<T>): readonly T[] {
   const state = selectedState();
-  return Object.hasOwn(states, state) ? items.filter(states[state]!) : items;
+  return useMemo(() => (Object.hasOwn(states, state) ? items.filter(states[state]!) : items), [items, state]);
 }
 
 /**

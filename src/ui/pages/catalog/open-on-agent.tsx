@@ -6,7 +6,7 @@ import type { JSX } from 'preact';
 import type { AgentSelf } from '../../../http/index.ts';
 import type { Node } from '../../../base/model/index.ts';
 import { hostPort, commandLine } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 import { useLive } from '../../data/live-query.ts';
 
 const defaultHttpPort = 8500;
@@ -29,9 +29,7 @@ export function OpenOnAgent({ node }: { readonly node: Pick<Node, 'Node' | 'Addr
   return (
     <div>
       <p>{title} through an SSH tunnel:</p>
-      <div class="snip">
-        <CopyButton text={commandLine('ssh', { '-N': true, '-L': `${localPort}:127.0.0.1:${port}` }, [node.Address])} />
-      </div>
+      <Snippet text={commandLine('ssh', { '-N': true, '-L': `${localPort}:127.0.0.1:${port}` }, [node.Address])} />
       <p class="muted">
         While the tunnel runs, the page is at{' '}
         <a href={`${isHttps ? 'https' : 'http'}://localhost:${localPort}${location.pathname}`}>localhost:{localPort}</a>

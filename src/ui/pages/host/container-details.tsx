@@ -21,7 +21,7 @@ import {
   shownStateOf,
 } from '../../../views/index.ts';
 import { CliCommand } from '../../components/cli-command.tsx';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { CopyButton, Snippet } from '../../components/copy-button.tsx';
 import { age, clock } from '../../components/live-time.ts';
 import { StatusIcon } from '../../components/status-icon.tsx';
 import { pageUrl } from '../../router.ts';
@@ -30,16 +30,8 @@ import { HealthLabel } from '../catalog/health-cell.tsx';
 import { instanceUrl } from '../catalog/instance-accessors.ts';
 import { PermittedCallers } from '../catalog/private-ports.tsx';
 import { QueryExamples } from '../catalog/query-examples.tsx';
-import type { LogAccess } from './container-logs.tsx';
-import { ContainerRun } from './container-run.tsx';
+import { ContainerRun, type HostProps } from './container-run.tsx';
 import type { HostItem } from './host-items.ts';
-import type { RunHistory } from './last-exit.ts';
-
-interface HostProps {
-  readonly node: string;
-  readonly history: RunHistory;
-  readonly logs: LogAccess;
-}
 
 export function ContainerDetails({ line, ...host }: HostProps & { readonly line: HostItem }): JSX.Element {
   const { node, history } = host;
@@ -93,15 +85,13 @@ export function ContainerDetails({ line, ...host }: HostProps & { readonly line:
             A service without a health check is always reported as passing. To add a check,{' '}
             {line.container ? 'set this container label' : 'add this to the service definition'}:
           </p>
-          <div class="snip">
-            <CopyButton
-              text={
-                line.container
-                  ? snippetOf({ what: 'label', name: 'SERVICE_CHECK_HTTP', value: '/health' }, line.container)
-                  : `"check": { "http": "http://${hostPort('127.0.0.1', service.port)}/health", "interval": "10s" }`
-              }
-            />
-          </div>
+          <Snippet
+            text={
+              line.container
+                ? snippetOf({ what: 'label', name: 'SERVICE_CHECK_HTTP', value: '/health' }, line.container)
+                : `"check": { "http": "http://${hostPort('127.0.0.1', service.port)}/health", "interval": "10s" }`
+            }
+          />
         </section>
       )}
       <PrecedingEvents line={line} events={history.events} node={node} />
@@ -272,9 +262,7 @@ function Remedies(props: {
       {set.map((setting, index) => (
         <section key={setting.name + index}>
           <h3>{setting.effect === undefined ? 'How to fix' : `This ${setting.effect}`}</h3>
-          <div class="snip">
-            <CopyButton text={snippetOf(setting, container)} />
-          </div>
+          <Snippet text={snippetOf(setting, container)} />
         </section>
       ))}
       {apply !== undefined && set.length > 0 && (
@@ -282,13 +270,7 @@ function Remedies(props: {
           <h3>Apply the change</h3>
           <p>Run this in the project's directory:</p>
           {/* `portolan deploy` runs on the workstation, and not in the agent's container. */}
-          {container.deployment === undefined ? (
-            <CliCommand node={node} command={apply} />
-          ) : (
-            <div class="snip">
-              <CopyButton text={apply} />
-            </div>
-          )}
+          {container.deployment === undefined ? <CliCommand node={node} command={apply} /> : <Snippet text={apply} />}
         </section>
       )}
     </>

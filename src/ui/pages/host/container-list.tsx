@@ -11,12 +11,10 @@ import {
 } from '../../../views/index.ts';
 import {
   FilterBar,
-  filterText,
-  inSelectedState,
-  matchesTerms,
   selectedState,
   type StateFilters,
-  termsOf,
+  useInSelectedState,
+  useMatching,
 } from '../catalog/filter-bar.tsx';
 import { useHeldRows } from '../catalog/use-stable-rows.ts';
 import { ContainerDetails, MissingContainer } from './container-details.tsx';
@@ -43,18 +41,15 @@ export function ContainerList(props: {
   readonly footer?: ComponentChildren;
 }): JSX.Element {
   const { node, selected, view, items, history, logs, header, footer } = props;
-  const filter = filterText();
-  const found = useMemo(() => {
-    const terms = termsOf(filter);
-    return items.filter((item) => matchesTerms(terms, searchTextsOf(item)));
-  }, [items, filter]);
-  const others = useMemo(() => {
-    const terms = termsOf(filter);
-    return containersWithoutRow(view, items).filter((each) =>
-      matchesTerms(terms, [each.name, each.image, groupKey(groupOf(each)), ...absentServicesOf(view, each)]),
-    );
-  }, [view, items, filter]);
-  const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
+  const found = useMatching(items, searchTextsOf);
+  const withoutRow = useMemo(() => containersWithoutRow(view, items), [view, items]);
+  const others = useMatching(withoutRow, (it) => [
+    it.name,
+    it.image,
+    groupKey(groupOf(it)),
+    ...absentServicesOf(view, it),
+  ]);
+  const shown = useInSelectedState(found, states);
   const { rows, containerProps } = useHeldRows(shown, ({ key }) => key, items);
   // If the URL selects no row, the panel shows the row that had the worst health when the page loaded. It keeps showing
   // that row when the health changes.

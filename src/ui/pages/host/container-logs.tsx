@@ -5,7 +5,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ContainerLogs, LogLine } from '../../../base/interfaces/index.ts';
 import { count, formatTime } from '../../../views/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 import { Denied, Empty, Loading } from '../../components/data-states.tsx';
 import { ApiError, apiRequest } from '../../data/api-client.ts';
 import { useInstallation } from '../../data/installation.ts';
@@ -42,17 +42,15 @@ export function LogsButton(source: LogSource): JSX.Element {
 /** @param props.isEnabled Whether the agent has `registrator.expose_logs` set. */
 export function OpenLogs({ isEnabled }: { readonly isEnabled: boolean }): JSX.Element | null {
   useEffect(() => closeLogs, []);
-  return openSource.value === undefined ? null : (
-    <LogsDialog {...openSource.value} isEnabled={isEnabled} onClose={closeLogs} />
-  );
+  return openSource.value === undefined ? null : <LogsDialog {...openSource.value} isEnabled={isEnabled} />;
 }
 
-function LogsDialog(props: LogSource & { readonly isEnabled: boolean; readonly onClose: () => void }): JSX.Element {
-  const { container, node, isEnabled, onClose } = props;
+function LogsDialog(props: LogSource & { readonly isEnabled: boolean }): JSX.Element {
+  const { container, node, isEnabled } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   return (
-    <dialog ref={dialog} class="logs" aria-labelledby="logs-title" onClose={onClose}>
+    <dialog ref={dialog} class="logs" aria-labelledby="logs-title" onClose={closeLogs}>
       <div class="logs-head">
         <h2 id="logs-title">Logs of {container}</h2>
         <button type="button" class="button quiet" onClick={() => dialog.current?.close()}>
@@ -79,9 +77,7 @@ function LogsDisabled({ container, node }: LogSource): JSX.Element {
           {steps.map(({ intro, text }) => (
             <div key={intro}>
               <p>{intro}:</p>
-              <div class="snip">
-                <CopyButton text={text} />
-              </div>
+              <Snippet text={text} />
             </div>
           ))}
           <p>

@@ -19,24 +19,22 @@ const causeTexts: Readonly<Record<ExitCause, string>> = {
   finished: 'ended by itself',
 };
 
-interface ContainerRunProps {
-  readonly name: string;
-  /** It is undefined if the host does not list the container. */
-  readonly container: ContainerExplanation | undefined;
+/** What the details of every container need to know about its host. */
+export interface HostProps {
   readonly node: string;
   readonly history: RunHistory;
   readonly logs: LogAccess;
+}
+
+interface ContainerRunProps extends HostProps {
+  readonly name: string;
+  /** It is undefined if the host does not list the container. */
+  readonly container: ContainerExplanation | undefined;
   readonly isFailing: boolean;
 }
 
-export function ContainerRun({
-  name,
-  container: listed,
-  node,
-  history,
-  logs,
-  isFailing,
-}: ContainerRunProps): JSX.Element {
+export function ContainerRun(props: ContainerRunProps): JSX.Element {
+  const { name, container: listed, node, history, logs, isFailing } = props;
   const isLocal = logs !== 'remote';
   const isRemoved =
     listed?.state === 'removed' ||

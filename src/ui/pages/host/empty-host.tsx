@@ -4,9 +4,10 @@
  */
 import type { ComponentChildren, JSX } from 'preact';
 import { CliCommand } from '../../components/cli-command.tsx';
-import { CopyButton } from '../../components/copy-button.tsx';
-import { SplitTable, Row } from '../../components/split-table.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
+import { SplitTable } from '../../components/split-table.tsx';
 import { NamedRow } from '../catalog/named-row.tsx';
+import { WideRow } from '../catalog/shared-row-components.tsx';
 import { hostColumns } from './host-table.tsx';
 
 const compose = `services:
@@ -30,36 +31,25 @@ export function EmptyHost(props: {
     <div class="list">
       {title}
       <SplitTable kind="named host" label="Containers and their services" head={hostColumns}>
-        <Row
-          cells={[
-            { place: 'source' },
-            { place: 'port' },
-            {
-              place: 'name wide last',
-              children: (
-                <div class="first">
-                  {!hasSelector && (
-                    <div>
-                      <p class="label">To register your first service, start a container:</p>
-                      <CliCommand command="docker run -d --name hello -p 8080:80 nginx" />
-                    </div>
-                  )}
-                  <div>
-                    <p class="label">
-                      {hasSelector
-                        ? "To register your first service, add it to a Compose project that the agent's label selector matches:"
-                        : 'Or use a Compose file, with a service name and a health check:'}
-                    </p>
-                    <div class="snip">
-                      <CopyButton text={compose} />
-                    </div>
-                  </div>
-                  <p class="label">The service then appears here, as in this example:</p>
-                </div>
-              ),
-            },
-          ]}
-        />
+        <WideRow>
+          <div class="first">
+            {!hasSelector && (
+              <div>
+                <p class="label">To register your first service, start a container:</p>
+                <CliCommand command="docker run -d --name hello -p 8080:80 nginx" />
+              </div>
+            )}
+            <div>
+              <p class="label">
+                {hasSelector
+                  ? "To register your first service, add it to a Compose project that the agent's label selector matches:"
+                  : 'Or use a Compose file, with a service name and a health check:'}
+              </p>
+              <Snippet text={compose} />
+            </div>
+            <p class="label">The service then appears here, as in this example:</p>
+          </div>
+        </WideRow>
         <div class="ghost">
           <NamedRow
             name={<b>nginx</b>}

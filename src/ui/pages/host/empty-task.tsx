@@ -1,7 +1,7 @@
 /** The host page of an ECS task sidecar before the first service is registered. */
 import type { JSX } from 'preact';
 import { taskLabelsExample } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 
 export function EmptyTask({ title }: { readonly title: JSX.Element }): JSX.Element {
   return (
@@ -13,9 +13,7 @@ export function EmptyTask({ title }: { readonly title: JSX.Element }): JSX.Eleme
             No container of this task is registered. Add this label with the container's port to its entry in the task
             definition, and start a new task:
           </p>
-          <div class="snip">
-            <CopyButton text={taskLabelsExample} />
-          </div>
+          <Snippet text={taskLabelsExample} />
         </div>
       </div>
     </div>

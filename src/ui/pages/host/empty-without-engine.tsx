@@ -1,7 +1,7 @@
 /** The host page of an agent without Docker before the first service is registered. */
 import type { JSX } from 'preact';
 import { registerCommand } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 import { manualUrl } from '../../router.ts';
 import { queryTarget, tokenOption } from '../catalog/query-examples.tsx';
 
@@ -21,17 +21,13 @@ export function EmptyWithoutEngine({ title }: { readonly title: JSX.Element }): 
       <div class="first">
         <div>
           <p class="label">To register a program that listens on port 8080, run:</p>
-          <div class="snip">
-            <CopyButton text={registerCommand(queryTarget()) + tokenOption()} />
-          </div>
+          <Snippet text={registerCommand(queryTarget()) + tokenOption()} />
         </div>
         <div>
           <p class="label">
             Or save this as <code>web.hcl</code> in the agent's <code>-config-dir</code>, and reload:
           </p>
-          <div class="snip">
-            <CopyButton text={definition} />
-          </div>
+          <Snippet text={definition} />
         </div>
         <p class="label">
           The guide <a href={manualUrl('guides/without-containers.md')}>Services without containers</a> explains both.

@@ -7,7 +7,7 @@ import { bytes, commandLine } from '../../../views/index.ts';
 import { ActionError } from '../../components/action-error.tsx';
 import { CliCommand, CliSetup } from '../../components/cli-command.tsx';
 import { ConfirmButton } from '../../components/confirm-button.tsx';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 import { Denied, Empty } from '../../components/data-states.tsx';
 import { FormHeading } from '../../components/form-fields.tsx';
 import { announce } from '../../components/live-region.tsx';
@@ -55,9 +55,7 @@ function MissingKey({ name }: { readonly name: string }): JSX.Element {
       {draft !== undefined && (
         <>
           <p>This is your unsaved value:</p>
-          <div class="snip">
-            <CopyButton text={draft.text} />
-          </div>
+          <Snippet text={draft.text} />
           <p>
             <button class="button quiet" type="button" onClick={() => setDraft(undefined)}>
               Discard changes

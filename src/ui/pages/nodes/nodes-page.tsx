@@ -1,6 +1,5 @@
 /** The list of all nodes of a datacenter, with the state of each agent, the leader and the health of the services. */
 import type { JSX } from 'preact';
-import { useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../../http/index.ts';
 import { isServer, type NodeRow } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
@@ -8,15 +7,7 @@ import { Loaded } from '../../components/loaded.tsx';
 import { useSummaryWithChecks } from '../../data/catalog-summary.ts';
 import { useNodeList } from '../../data/members.ts';
 import { datacenter } from '../../router.ts';
-import {
-  FilterBar,
-  filterText,
-  inSelectedState,
-  matchesTerms,
-  selectedState,
-  type StateFilters,
-  termsOf,
-} from '../catalog/filter-bar.tsx';
+import { FilterBar, type StateFilters, useInSelectedState, useMatching } from '../catalog/filter-bar.tsx';
 import { HealthCell, removedHealth } from '../catalog/health-cell.tsx';
 import { namedCells, NamedRow } from '../catalog/named-row.tsx';
 import type { HeldRow } from '../catalog/stable-row-order.ts';
@@ -50,12 +41,8 @@ export function NodesPage(): JSX.Element {
 function Nodes({ title, nodes }: { readonly title: string; readonly nodes: SummaryView['Nodes'] }): JSX.Element {
   const list = useNodeList(nodes);
   const all = list.rows;
-  const filter = filterText();
-  const found = useMemo(() => {
-    const terms = termsOf(filter);
-    return all.filter(({ name, address, role, product }) => matchesTerms(terms, [name, address, role, product]));
-  }, [all, filter]);
-  const shown = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
+  const found = useMatching(all, ({ name, address, role, product }) => [name, address, role, product]);
+  const shown = useInSelectedState(found, states);
   return (
     <>
       <div class="title">

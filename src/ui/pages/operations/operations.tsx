@@ -5,12 +5,11 @@ import type { JSX } from 'preact';
 import type { DatacenterView } from '../../../http/index.ts';
 import { datacenterRows, summarizeDatacenters } from '../../../views/index.ts';
 import { now } from '../../components/live-time.ts';
-import { SplitTable, Row } from '../../components/split-table.tsx';
-import { DividerIcon, Health } from '../../components/status-icon.tsx';
 import { useLive } from '../../data/live-query.ts';
 import { settings } from '../../embedded-settings.ts';
 import { kinds, recordUrl } from '../records/record-kinds.tsx';
 import { Servers } from './servers.tsx';
+import { StatusRow, StatusTable } from './status-table.tsx';
 
 export function OperatePage(): JSX.Element {
   return (
@@ -46,41 +45,19 @@ function Datacenters(): JSX.Element | null {
         <h2>Datacenters</h2>
         <p class="summary">{summarizeDatacenters(data)}</p>
       </div>
-      <SplitTable
-        kind="nodes short"
-        label="Datacenters"
-        head={[
-          { place: 'source', children: 'Datacenter' },
-          { place: 'port', children: 'Servers' },
-          { place: 'name', children: 'Leader' },
-          { place: 'addr', children: 'Replication' },
-          { place: 'health last', children: 'Health' },
-        ]}
-      >
+      <StatusTable label="Datacenters" columns={['Datacenter', 'Servers', 'Leader', 'Replication']}>
         {lines.map(({ name, state, servers, leader, copy, why }) => (
-          <Row
+          <StatusRow
             key={name}
-            cells={[
-              {
-                place: 'source',
-                children: <a href={`${settings.contentPath}${encodeURIComponent(name)}/operate`}>{name}</a>,
-              },
-              { place: 'port', children: servers },
-              {
-                place: 'name',
-                children: (
-                  <>
-                    <DividerIcon state={state} />
-                    {leader}
-                  </>
-                ),
-              },
-              { place: 'addr', children: copy },
-              { place: 'health last', children: <Health state={state} line={why} /> },
-            ]}
+            name={<a href={`${settings.contentPath}${encodeURIComponent(name)}/operate`}>{name}</a>}
+            quorum={servers}
+            role={leader}
+            detail={copy}
+            state={state}
+            reason={why}
           />
         ))}
-      </SplitTable>
+      </StatusTable>
     </>
   );
 }

@@ -4,11 +4,10 @@ import { count, formatList, type State } from '../../../views/index.ts';
 import { Empty } from '../../components/data-states.tsx';
 import { clock } from '../../components/live-time.ts';
 import { Loaded } from '../../components/loaded.tsx';
-import { Row, SplitTable } from '../../components/split-table.tsx';
-import { DividerIcon, Health } from '../../components/status-icon.tsx';
 import { isLeaderless, type Live, useLive, usePolled } from '../../data/live-query.ts';
 import { datacenter, inDatacenter, manualUrl } from '../../router.ts';
 import { settings } from '../../embedded-settings.ts';
+import { StatusRow, StatusTable } from './status-table.tsx';
 
 interface Peer {
   readonly ID: string;
@@ -103,7 +102,7 @@ function HealthReport({ title, health }: { readonly title: string; readonly heal
           </b>
         </p>
       </div>
-      <ServerTable detail="Raft log">
+      <StatusTable label="Servers" columns={['Server', 'Voter', 'Role', 'Raft log']}>
         {servers.map((server) => (
           <ServerRow
             key={server.ID}
@@ -124,7 +123,7 @@ function HealthReport({ title, health }: { readonly title: string; readonly heal
             }`}
           />
         ))}
-      </ServerTable>
+      </StatusTable>
     </>
   );
 }
@@ -171,7 +170,7 @@ function Quorum({ title, isLocal }: { readonly title: string; readonly isLocal: 
                 See the <a href={manualUrl('operations/runbook.md#no-cluster-leader')}>runbook</a>.
               </p>
             </div>
-            <ServerTable detail="Gossip status">
+            <StatusTable label="Servers" columns={['Server', 'Voter', 'Role', 'Gossip status']}>
               {peers.map((peer) => {
                 const alive = isAlive(peer.Node);
                 return (
@@ -186,29 +185,11 @@ function Quorum({ title, isLocal }: { readonly title: string; readonly isLocal: 
                   />
                 );
               })}
-            </ServerTable>
+            </StatusTable>
           </>
         );
       }}
     </Loaded>
-  );
-}
-
-function ServerTable(props: { readonly detail: string; readonly children: ComponentChildren }): JSX.Element {
-  return (
-    <SplitTable
-      kind="nodes short"
-      label="Servers"
-      head={[
-        { place: 'source', children: 'Server' },
-        { place: 'port', children: 'Voter' },
-        { place: 'name', children: 'Role' },
-        { place: 'addr', children: props.detail },
-        { place: 'health last', children: 'Health' },
-      ]}
-    >
-      {props.children}
-    </SplitTable>
   );
 }
 
@@ -220,35 +201,15 @@ function ServerRow(props: {
   readonly role: ComponentChildren;
   readonly detail: string;
 }): JSX.Element {
-  const { peer, state } = props;
-  return (
-    <Row
-      cells={[
-        {
-          place: 'source',
-          children: (
-            <>
-              <b>{props.name}</b>
-              <small>
-                <span class="narrow-only">, </span>
-                {peer.Address}
-              </small>
-            </>
-          ),
-        },
-        { place: 'port', children: peer.Voter ? 'yes' : 'no' },
-        {
-          place: 'name',
-          children: (
-            <>
-              <DividerIcon state={state} />
-              {props.role}
-            </>
-          ),
-        },
-        { place: 'addr', children: props.detail },
-        { place: 'health last', children: <Health state={state} line={props.reason} /> },
-      ]}
-    />
+  const { peer, ...row } = props;
+  const name = (
+    <>
+      <b>{props.name}</b>
+      <small>
+        <span class="narrow-only">, </span>
+        {peer.Address}
+      </small>
+    </>
   );
+  return <StatusRow {...row} name={name} quorum={peer.Voter ? 'yes' : 'no'} />;
 }

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { type CheckServiceNode, readServiceMeta, type VirtualAddressesView } from '../../../base/model/index.ts';
 import { describeVirtualAddress, virtualNameOf } from '../../../views/index.ts';
-import { CopyButton } from '../../components/copy-button.tsx';
+import { Snippet } from '../../components/copy-button.tsx';
 import { usePolled } from '../../data/live-query.ts';
 import { datacenter } from '../../router.ts';
 import { queryTarget } from '../catalog/query-examples.tsx';
@@ -26,9 +26,7 @@ export function ConnectByName(props: {
   return (
     <section>
       <h2>Calls by name</h2>
-      <div class="snip">
-        <CopyButton text={virtualName} />
-      </div>
+      <Snippet text={virtualName} />
       <p class="muted">A {connection} to any TCP port of this name goes to a healthy instance.</p>
       {lines.map((line) => (
         <p key={line} class="muted">

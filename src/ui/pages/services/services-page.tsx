@@ -29,14 +29,7 @@ import { usePolled } from '../../data/live-query.ts';
 import { useNodeList } from '../../data/members.ts';
 import { datacenter, inDatacenter, pageUrl } from '../../router.ts';
 import { Clauses, failingClause } from '../catalog/count-summary.tsx';
-import {
-  FilterBar,
-  filterText,
-  inSelectedState,
-  selectedState,
-  type StateFilters,
-  termsOf,
-} from '../catalog/filter-bar.tsx';
+import { FilterBar, filterText, type StateFilters, termsOf, useInSelectedState } from '../catalog/filter-bar.tsx';
 import { NodesPanel } from '../nodes/nodes-panel.tsx';
 import { tellsMoreThanList } from './chart-usefulness.ts';
 import { ClusterChart } from './cluster-chart.tsx';
@@ -91,7 +84,7 @@ function Services({ title, data }: { readonly title: string; readonly data: Summ
   const filter = filterText();
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
-  const rows = useMemo(() => inSelectedState(found, states), [found, selectedState()]);
+  const rows = useInSelectedState(found, states);
   const withDeployed = new Set(reports.filter(({ deployed }) => deployed !== undefined).map(({ node }) => node));
   const nodes = data.Nodes.filter(({ Node, Instances }) => Instances > 0 || withDeployed.has(Node)).length;
   const instances = services.reduce((sum, each) => sum + each.instances, 0);
