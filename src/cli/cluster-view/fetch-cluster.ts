@@ -171,22 +171,10 @@ async function fetchReports(
   query: Readonly<Record<string, string | undefined>>,
   localReport: ReceivedHostReport | undefined,
 ): Promise<Pick<Cluster, 'reports' | 'reportsGap'>> {
-  const result = (
-    hosts: readonly ReceivedHostReport[],
-    reportsGap: string,
-  ): Pick<Cluster, 'reports' | 'reportsGap'> => {
-    const stored = hosts.find(({ node }) => node === localReport?.node);
-    if (localReport === undefined) return { reports: hosts, reportsGap };
-    if (stored?.omittedContainers === 0) {
-      // The agent's own details are newer and complete, and a server of version 0.10.0 stores none.
-      const { checks } = localReport;
-      return {
-        reports: hosts.map((each) => (each === stored && checks?.length ? { ...each, checks } : each)),
-        reportsGap,
-      };
-    }
-    return { reports: [...hosts.filter((each) => each !== stored), localReport], reportsGap };
-  };
+  const result = (hosts: Cluster['reports'], reportsGap: string) => ({
+    reports: localReport === undefined ? hosts : withLocalReport(hosts, localReport),
+    reportsGap,
+  });
   try {
     const response = await orMissing(agent.ok('GET', '/v1/internal/ui/hosts', { query, timeoutMs: reportsTimeoutMs }));
     const view = response && (parseGoJson(response.body) as HostReportsView);
@@ -200,4 +188,12 @@ async function fetchReports(
   } catch (error) {
     return result([], `The host reports cannot be read, so only the catalog is shown: ${messageOf(error)}`);
   }
+}
+
+function withLocalReport(hosts: Cluster['reports'], localReport: ReceivedHostReport): Cluster['reports'] {
+  const stored = hosts.find(({ node }) => node === localReport.node);
+  if (stored?.omittedContainers !== 0) return [...hosts.filter((each) => each !== stored), localReport];
+  // The agent's own details are newer and complete, and a server of version 0.10.0 stores none.
+  const { checks } = localReport;
+  return hosts.map((each) => (each === stored && checks?.length ? { ...each, checks } : each));
 }

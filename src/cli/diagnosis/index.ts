@@ -4,6 +4,7 @@
  * `unchecked/` judges the instances without a check by their socket tables.
  */
 export { diagnoseCluster } from './cluster-diagnosis.ts';
+export type { ExplainedFailure } from './containers/add-evidence.ts';
 export { findDeadResolversOf } from './dead-resolvers.ts';
 export { diagnosisJson, diagnosisLines } from './diagnosis.ts';
 export { addEvidence, findFailingServices } from './failing-services.ts';

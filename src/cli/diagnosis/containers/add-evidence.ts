@@ -63,6 +63,11 @@ export interface Addition extends WordedRemedy {
   readonly evidence: readonly string[];
 }
 
+/** A failure on this host, as `doctor` without a name prints it. */
+export interface ExplainedFailure extends Addition {
+  readonly cause: string;
+}
+
 /** Returns what the evidence adds to each mention. Of several mentions of one container, the first gets its lines. */
 export async function collectEvidence(
   mentions: readonly Mention[],
