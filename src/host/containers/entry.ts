@@ -8,7 +8,7 @@ import type { RunSeries } from './series.ts';
 const servicesMax = 8;
 
 /** The events that can explain the end of the current run. Times are monotonic, in ms, or on the engine's clock. */
-export interface CurrentRun {
+interface CurrentRun {
   startMs?: number;
   engineStartMs?: number;
   stopMs?: number;
