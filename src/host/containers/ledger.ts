@@ -150,7 +150,8 @@ export class Ledger {
     if (entry.services.length === 0 || !(isFailedExit(ending) || exitCode === undefined)) return [];
     const facts = { ...(exitCode !== undefined && { exitCode }), ...(isFailedExit(ending) && { cause: ending }) };
     const events: NewEvent[] = [{ ...eventOf('ended', entry), at, ...facts }];
-    if (isUp(container)) events.push({ ...eventOf('started', entry), at: run.startedMs });
+    const isStartUnseen = isUp(container) && (entry.current.engineStartMs ?? 0) < run.startedMs;
+    if (isStartUnseen) events.push({ ...eventOf('started', entry), at: run.startedMs });
     return events.map((event) => ({ id, event: { ...event, isRecovered: true } }));
   }
 

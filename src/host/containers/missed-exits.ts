@@ -58,7 +58,7 @@ export function inferEnding(
 /** Decides why the run before a restart has ended. Docker resets the exit code at each start, so only its event has it. */
 export function inferRestart(run: RunFacts, { events = [] }: Evidence): Pick<Exit, 'exitCode' | 'ending'> {
   const exit = events.filter((event) => event.kind === 'die').findLast(({ engineMs }) => engineMs <= run.startedMs);
-  if (exit === undefined) return { exitCode: undefined, ending: run.restartsAlways ? 'finished' : 'crashed' };
+  if (exit === undefined) return { exitCode: undefined, ending: run.restartsOnFailure ? 'crashed' : 'finished' };
   const { exitCode } = exit;
   const wasOutOfMemory = events[events.indexOf(exit) - 1]?.kind === 'oom';
   return { exitCode, ending: causeOfExit({ exitCode, wasOutOfMemory, request: 'none' }) };

@@ -219,6 +219,14 @@ test.each([
   expect([host.exits, host.events.flatMap(({ cause }) => cause ?? [])]).toEqual([[], causes]);
 });
 
+test('a restart without a known policy, of which ECS reports only the start, is no crash and has one start', async () => {
+  const host = await PlayedHost.play(`${running}, disconnect, crash 0, overflow, connect, start, wait 6, list`);
+  expect(host.events.slice(1).map(describeEvent)).toEqual([
+    'started from orders:2',
+    'exited, with an unknown exit code',
+  ]);
+});
+
 test('a restart before the installation of the agent has no mark', async () => {
   expect((await PlayedHost.play('agent down, start, crash 3, start, wait 60, agent up', always)).events).toEqual([]);
 });
