@@ -47,9 +47,10 @@ export class Timeline extends ChangeIndex {
     this.#clock = clock;
   }
 
-  read(filter: HistoryFilter): readonly TimelineEvent[] {
+  /** @param filter.since Selects the events after this wall-clock time, in ms. */
+  read(filter: HistoryFilter & { readonly since: number }): readonly TimelineEvent[] {
     // A stop or the flapping of a check can have begun before the selected time.
-    const events = withFlapping(withStops(this.#history.read({ ...filter, since: -Infinity }), this.#clock.wallMs()));
+    const events = withFlapping(withStops(this.#history.read(filter), this.#clock.wallMs()));
     return (filter.withChecks ? this.#withCurrentHealth(events) : events).filter(({ at }) => at > filter.since);
   }
 

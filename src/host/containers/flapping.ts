@@ -10,8 +10,10 @@ export function withFlapping(events: readonly TimelineEvent[]): readonly Timelin
     const { kind, at, serviceId, check, from, to, hadResult } = event;
     if (kind !== 'turned' || from === to || hadResult === false) return event;
     const key = JSON.stringify([serviceId, check]);
-    const times = [...(timesByCheck.get(key) ?? []).filter((ms) => at - ms < flapWindowMs), at];
+    const times = timesByCheck.get(key) ?? [];
     timesByCheck.set(key, times);
+    times.push(at);
+    while (at - times[0]! >= flapWindowMs) times.shift();
     if (times.length < changesMin) return event;
     return { ...event, flapping: { changes: times.length, until: times.at(-changesMin)! + flapWindowMs } };
   });

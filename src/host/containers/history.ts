@@ -22,8 +22,6 @@ const fieldLengthMax = 4_096;
 
 /** Earlier readers do not know the events of added and removed checks and of pauses, so those must be requested. */
 export interface HistoryFilter {
-  /** Selects the events after this wall-clock time, in ms. */
-  readonly since: number;
   /** Selects the events of this container and its services, or all events if it is "". */
   readonly container: string;
   readonly withChecks?: boolean;
@@ -43,10 +41,10 @@ export class History {
   #last = 0;
 
   /** Returns the matching events in the order in which they were recorded. */
-  read({ since, container, withChecks = false, withPauses = false }: HistoryFilter): readonly TimelineEvent[] {
+  read({ container, withChecks = false, withPauses = false }: HistoryFilter): readonly TimelineEvent[] {
     return [...this.#events.list(), ...this.#loopEvents.list(), ...this.#checkEvents.list()]
       .filter((event) => (withChecks || !isCheckEvent(event)) && (withPauses || !isPauseEvent(event)))
-      .filter((event) => event.at > since && (container === '' || event.container === container))
+      .filter((event) => container === '' || event.container === container)
       .sort((a, b) => a.index - b.index);
   }
 
