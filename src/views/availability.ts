@@ -53,21 +53,12 @@ export function availabilityOf(counts: InstanceCounts): Availability {
 export function countHealth(
   healths: readonly Pick<DisplayedHealth, 'state' | 'isUnused'>[],
 ): Record<State | 'all' | 'unused', number> {
-  const counts = {
-    all: healths.length,
-    critical: 0,
-    warning: 0,
-    stopping: 0,
-    unchecked: 0,
-    passing: 0,
-    none: 0,
-    unused: 0,
-  };
+  const counts = { critical: 0, warning: 0, stopping: 0, unchecked: 0, passing: 0, none: 0, unused: 0 };
   for (const { state, isUnused } of healths) {
     counts[state]++;
     if (isUnused) counts.unused++;
   }
-  return counts;
+  return { ...counts, all: healths.length };
 }
 
 /** Returns the services to which calls from the agent's host fail, as its problems report. */
