@@ -1,7 +1,7 @@
 /** Shows the progress of a deployment in ECS, from the metadata of a service's instances. */
+import { groupBy } from '../base/lib/index.ts';
 import { type CheckServiceNode, ecsMetaKeys, type NodeService } from '../base/model/index.ts';
 import { formatList } from './format.ts';
-import { groupBy } from './group-by.ts';
 import { healthOf, isDiscoverable } from './instance-health.ts';
 
 /** Returns the task definition as ECS writes it, such as `shop:7`, or "" if it is unknown. */

@@ -1,6 +1,6 @@
 /** Groups the failing checks of a datacenter for the service and node lists, whose summaries have only counts. */
+import { groupBy } from '../base/lib/index.ts';
 import { type DetailedCheck, type HealthCheck, isDowngraded } from '../base/model/index.ts';
-import { groupBy } from './group-by.ts';
 import { type DisplayedHealth, healthOf } from './instance-health.ts';
 
 export interface FailingChecks {

@@ -3,6 +3,7 @@
  * container port that is registered or unintentionally skipped, and one for each service without a container. Problems
  * come first, then the newest rows. The functions are pure.
  */
+import { groupBy } from '../base/lib/index.ts';
 import {
   type DeployedContainer,
   type DetailedCheck,
@@ -23,7 +24,6 @@ import { withCheckDetails } from './check-details.ts';
 import { type FailingContainer, failingContainers } from './failing-containers.ts';
 import { hostFindings } from './findings/container-findings.ts';
 import { capitalize, portText, formatFullList, formatList } from './format.ts';
-import { groupBy } from './group-by.ts';
 import { bySeverity, isHealthy, type State, stateName, worstOf } from './health-states.ts';
 import { type DisplayedHealth, healthOf, passesChecks, shownStateOf, stateSinceMs } from './instance-health.ts';
 

@@ -1,11 +1,10 @@
 /** Builds the rows of the node list. The state of a node is separate from the health of its services. */
-import { portolanVersionTag } from '../base/lib/index.ts';
+import { groupBy, portolanVersionTag } from '../base/lib/index.ts';
 import { type HealthCheck, type Member, memberStatus, type NodeSummary } from '../base/model/index.ts';
 import { summarizeOutput } from './check-text.ts';
 import type { FailingChecks, FailingInstance } from './failing-checks.ts';
 import type { FailingContainer } from './failing-containers.ts';
 import { count, formatList } from './format.ts';
-import { groupBy } from './group-by.ts';
 import { bySeverity, type State } from './health-states.ts';
 import { type DisplayedHealth, healthOf, isNodeDown, shownStateOf, sortChecks } from './instance-health.ts';
 

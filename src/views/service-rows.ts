@@ -1,4 +1,5 @@
 /** Builds the rows of the service list from the catalog summary and the failing checks. */
+import { groupBy } from '../base/lib/index.ts';
 import type { ReceivedHostReport, ServiceSummary } from '../base/model/index.ts';
 import {
   type Availability,
@@ -11,7 +12,6 @@ import type { FailingChecks, FailingInstance } from './failing-checks.ts';
 import { containerFindings } from './findings/container-findings.ts';
 import type { ContainerFinding } from './findings/finding.ts';
 import { count, formatList } from './format.ts';
-import { groupBy } from './group-by.ts';
 import { bySeverity, isHealthy, type State } from './health-states.ts';
 import { healthOf, isNodeDown, shownStateOf, sortedStateOf } from './instance-health.ts';
 

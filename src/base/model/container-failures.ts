@@ -1,4 +1,5 @@
 /** Decides which containers of a host are failing. The metrics and every command and page take them from here. */
+import { groupBy } from '../lib/index.ts';
 import { areDifferentWorkloads, isSameComposeService } from './containers/workloads.ts';
 import { type DeployedFault, deployedNameOf, isBroken } from './containers/deployed-container.ts';
 import { type ContainerExit, hasForeignCheckFault, type HostReport, type ReportedContainer } from './host-report.ts';
@@ -94,23 +95,16 @@ export type HasSuccessor = (exit: ContainerExit) => boolean;
 export function successorsIn(reports: readonly Pick<HostReport, 'containers'>[]): HasSuccessor {
   const all = reports.flatMap(({ containers }) => containers);
   const byId = new Map(all.map((container) => [container.id, container]));
-  const providers = new Map<string, ReportedContainer[]>();
-  for (const container of all)
-    for (const { name } of container.services)
-      providers
-        .set(name, providers.get(name) ?? [])
-        .get(name)!
-        .push(container);
+  const offers = all.flatMap((container) => container.services.map(({ name }) => ({ name, container })));
+  const providers = groupBy(offers, ({ name }) => name);
   return (exit) => {
     const { id, services, at, hasRestarted } = exit;
     const listed = byId.get(id);
     // Compose starts a crashed container again, so another replica does not replace it, even if it has started later.
-    const isSuccessor = (other: ReportedContainer): boolean =>
+    const isSuccessor = ({ container: other }: (typeof offers)[number]): boolean =>
       Date.parse(other.startedAt) > at &&
       !areDifferentWorkloads(exit, other) &&
       !(listed !== undefined && isSameComposeService(listed, other));
-    return (
-      !hasRestarted && services.length > 0 && services.every((name) => providers.get(name)?.some(isSuccessor) === true)
-    );
+    return !hasRestarted && services.length > 0 && services.every((name) => providers.get(name)?.some(isSuccessor));
   };
 }

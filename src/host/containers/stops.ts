@@ -1,4 +1,5 @@
 /** Marks the events that an orderly stop explains. Checks fail as a matter of course while their container stops. */
+import { groupBy } from '../../base/lib/index.ts';
 import { marksFailure, type TimelineEvent } from '../../base/model/index.ts';
 import { signalCauseMs } from './runs.ts';
 
@@ -7,8 +8,7 @@ const exitDelayMs = 2_000;
 
 /** The marks are not stored, because they depend on a later exit, whose cause the ledger can still correct. */
 export function withStops(events: readonly TimelineEvent[], wallMs: number): readonly TimelineEvent[] {
-  const byContainer = new Map(events.map(({ container }) => [container, [] as TimelineEvent[]]));
-  for (const event of events) byContainer.get(event.container)!.push(event);
+  const byContainer = groupBy(events, ({ container }) => container);
   const marked = new Set([...byContainer.values()].flatMap((own) => eventsOfStops(own, wallMs)));
   return events.map((event) => (marked.has(event) ? { ...event, isDuringStop: true } : event));
 }

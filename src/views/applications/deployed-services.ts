@@ -1,4 +1,5 @@
 /** Groups the deployed containers of all hosts by their service. The functions are pure. */
+import { groupBy } from '../../base/lib/index.ts';
 import {
   type DeployedContainer,
   deployedNameOf,
@@ -6,7 +7,6 @@ import {
   type ReceivedHostReport,
 } from '../../base/model/index.ts';
 import { faultLabelOf } from '../findings/fault-findings.ts';
-import { groupBy } from '../group-by.ts';
 import type { State } from '../health-states.ts';
 import { type ApplicationRow, applicationRowOf } from './application-row.ts';
 

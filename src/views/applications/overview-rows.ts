@@ -1,8 +1,8 @@
 /** Builds the list of the first page: one row for each service of each application, and then the other services. */
+import { groupBy } from '../../base/lib/index.ts';
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { type Availability, availabilityOf, countHealth } from '../availability.ts';
 import { shortImage } from '../format.ts';
-import { groupBy } from '../group-by.ts';
 import { bySeverity, isHealthy } from '../health-states.ts';
 import { sortedStateOf } from '../instance-health.ts';
 import type { ServiceRow } from '../service-rows.ts';

@@ -1,7 +1,7 @@
 /** Finds the hosts and images of services in the hosts' reports. The functions are pure. */
+import { groupBy } from '../../base/lib/index.ts';
 import type { ReceivedHostReport } from '../../base/model/index.ts';
 import { formatList, shortImage } from '../format.ts';
-import { groupBy } from '../group-by.ts';
 import type { ServiceRow } from '../service-rows.ts';
 
 /** @param hosts The host of each instance. */

@@ -1,4 +1,5 @@
 /** Selects the findings of an overview. Unlike the diagnosis of one name, it omits unused ports and what a release causes. */
+import { groupBy } from '../../base/lib/index.ts';
 import {
   type DeployedContainer,
   deployedNameOf,
@@ -7,7 +8,6 @@ import {
 } from '../../base/model/index.ts';
 import { deployedServicesOf } from '../applications/deployed-services.ts';
 import { formatList } from '../format.ts';
-import { groupBy } from '../group-by.ts';
 import { healthOf, isDiscoverable } from '../instance-health.ts';
 import { criticalFirst, type Finding } from './finding.ts';
 import { findingsOf } from './findings.ts';

@@ -1,6 +1,6 @@
 /** Combines the catalog and the hosts' reports into the findings of one service or of the whole datacenter. */
+import { groupBy } from '../../base/lib/index.ts';
 import { isBroken, readServiceMeta, type ReceivedHostReport, successorsIn } from '../../base/model/index.ts';
-import { groupBy } from '../group-by.ts';
 import { healthOf, isDiscoverable, isNodeDown } from '../instance-health.ts';
 import { containerFindings, repeatedCodes } from './container-findings.ts';
 import { criticalFirst, type Finding } from './finding.ts';

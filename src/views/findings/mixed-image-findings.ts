@@ -1,7 +1,7 @@
 /** Finds the names that cover both a service such as `site` and a port of another image's container, such as `site-80`. */
+import { groupBy } from '../../base/lib/index.ts';
 import { belongsTo, readServiceMeta, type ReceivedHostReport } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
-import { groupBy } from '../group-by.ts';
 import type { Finding } from './finding.ts';
 import type { Instance } from './instance-findings.ts';
 

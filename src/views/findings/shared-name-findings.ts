@@ -1,7 +1,7 @@
 /** Finds the names that several Compose projects, ECS clusters or Traefik routers use, so that a call reaches any of them. */
+import { groupBy } from '../../base/lib/index.ts';
 import { ecsClusterOf, type NodeService, readServiceMeta } from '../../base/model/index.ts';
 import { formatList } from '../format.ts';
-import { groupBy } from '../group-by.ts';
 import type { Finding } from './finding.ts';
 import type { Instance } from './instance-findings.ts';
 

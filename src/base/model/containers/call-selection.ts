@@ -1,4 +1,5 @@
 /** The rules by which a name and a dialed port select instances. The kernel's table and `doctor` both follow them. */
+import { groupBy } from '../../lib/index.ts';
 import { readServiceMeta } from './service-meta.ts';
 
 /** A virtual name. Its parts are in lower case. */
@@ -82,13 +83,7 @@ export function routesByPort<C extends PortRule, T extends C>(
 ): PortRoutes<T> & { readonly groups: readonly (readonly T[])[] } {
   const ports = new Set(candidates.map(({ containerPort }) => containerPort).filter((port) => port > 0));
   const selectsByPort = ports.size > 1 || candidates.some(({ needsItsPort }) => needsItsPort);
-  const candidatesByPort = new Map<number, C[]>();
-  for (const candidate of candidates) {
-    const port = selectsByPort ? candidate.containerPort : 0;
-    const group = candidatesByPort.get(port);
-    if (group === undefined) candidatesByPort.set(port, [candidate]);
-    else group.push(candidate);
-  }
+  const candidatesByPort = groupBy(candidates, ({ containerPort }) => (selectsByPort ? containerPort : 0));
   const byPort = new Map<number, readonly T[]>();
   const groups = [...candidatesByPort].map(([port, group]) => {
     const chosen = choose(group);
