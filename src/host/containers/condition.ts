@@ -84,13 +84,8 @@ function isRestartDue({ container: { state, run }, ending, keepsCrashing, nowMs 
 }
 
 function restartOf(observation: Observation, status: string): Restart | undefined {
-  const {
-    container: { run, reportedState },
-    keepsCrashing,
-    lastRun,
-    previous,
-    nowMs,
-  } = observation;
+  const { container, keepsCrashing, lastRun, previous, nowMs } = observation;
+  const { run, reportedState } = container;
   if (run === undefined || (status !== 'running' && status !== 'restarting')) return undefined;
   // A loop that has reached the threshold of traffic raises an alert too, even if the agent has missed its exits.
   if (keepsCrashing || reportedState === 'restart-loop') return 'loop';
