@@ -5,6 +5,7 @@ import {
   absenceFindings,
   datacenterFindings,
   failingContainersIn,
+  findingsOf,
   hostFindings,
   wordRemedy,
 } from '../../../../src/views/index.ts';
@@ -274,6 +275,21 @@ test('the restart loop of a worker that was not deployed is a warning, which cha
   restarts(1, 1)(readers);
   await readers.host.clock.advance(130_000);
   expect(hostFindings(await readers.report(), 0)).toMatchObject([{ code: 'restart_loop', severity: 'warning' }]);
+});
+
+test('a loop that a user has stopped is no longer called a loop, although its service is still registered', async () => {
+  const readers = await Readers.create(server, { labels: {} });
+  const { host, id } = readers;
+  restarts(2, 1, 6)(readers);
+  await host.clock.advance(16_000);
+  host.engine.dieRestarting(id, 2);
+  await host.clock.advance(4_000);
+  host.engine.stop(id, 2);
+  await host.clock.advance(10_000);
+  const [instance] = readers.instances();
+  expect(instance!.Checks).toMatchObject([{ Status: 'critical', Output: expect.stringMatching(/^restart loop/) }]);
+  const findings = findingsOf([instance!], [await readers.report()], host.clock.wallMs());
+  expect(findings.map(({ code }) => code)).toEqual(['container_stopped']);
 });
 
 test('a restart loop is reported also outside the label selector', async () => {
