@@ -113,7 +113,7 @@ export class ContainerRecorder extends ChangeIndex {
   load(): Promise<void> {
     if (this.#loading === undefined) this.#recordServices(() => true);
     return (this.#loading ??= this.#file.read().then(({ value }) => {
-      this.ledger.restore(value ?? {});
+      this.ledger.restore(value ?? {}, this.#now());
       this.#needsFile = value !== undefined;
       this.#isLoaded = true;
     }));

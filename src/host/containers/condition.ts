@@ -60,12 +60,13 @@ export function assess(observation: Observation): ContainerVerdict {
   };
 }
 
-function exitOf({ container, lastCause: cause, hadMemoryKill }: Observation): Pick<ContainerVerdict, 'exit'> {
+function exitOf({ container, lastCause: cause, ending, hadMemoryKill }: Observation): Pick<ContainerVerdict, 'exit'> {
   const { run } = container;
   const code = run?.exitCode ?? container.exitCode;
   if (code === undefined) return {};
   const wasOutOfMemory = run?.wasOutOfMemory === true || hadMemoryKill;
-  const causes = cause ? { cause } : { likelyCause: causeOfExit({ ...run, exitCode: code }) };
+  const likelyCause = ending === 'stopped' && code !== 0 ? ending : causeOfExit({ ...run, exitCode: code });
+  const causes = cause ? { cause } : { likelyCause };
   return { exit: { code, ...causes, ...(wasOutOfMemory && { wasOutOfMemory }) } };
 }
 

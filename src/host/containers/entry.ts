@@ -19,12 +19,14 @@ interface CurrentRun {
   memoryKills?: readonly number[];
 }
 
-/** Times are on the engine's clock, in ms. Only `services` is set until the container ends or is asked to stop. */
+/** Times are on the engine's clock, in ms. They and `ending` are set when the container ends or is asked to stop. */
 export interface StoredRun {
   readonly ending?: Ending;
   readonly startedMs?: number;
   readonly exitedMs?: number;
   readonly services?: readonly string[];
+  /** The wall-clock times of its last consecutive failures, so that a restart of the agent does not end a loop. */
+  readonly failedAt?: readonly number[];
 }
 
 export interface Entry {

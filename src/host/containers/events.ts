@@ -132,6 +132,6 @@ function continueReplaced({ identity: { image, workload }, services, current, se
     .sort((a, b) => exitedMs(a) - exitedMs(b))
     .at(-1);
   if (replaced === undefined) return;
-  series.continueFrom(replaced.series);
+  series.continueFrom(replaced.series.failures);
   if (!areDifferentWorkloads(replaced.identity.workload, workload)) replaced.series.dismissFailures();
 }

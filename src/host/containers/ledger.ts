@@ -11,7 +11,7 @@ import { alertEndMs } from './loops.ts';
 import { type Evidence, hasUnknownExit, inferEnding, inferRestart, isStopped, isUp } from './missed-exits.ts';
 import { type EndedRun, type Ending, type Instant, settlingMs, signalCauseMs } from './runs.ts';
 import { RunSeries } from './series.ts';
-import { firstStartKey, storedRunOf, type StoredRuns } from './stored-runs.ts';
+import { firstStartKey, restoredFailures, storedRunOf, type StoredRuns } from './stored-runs.ts';
 
 /** The maximum number of containers. The oldest one without a service is dropped first. */
 const entriesMax = 5_000;
@@ -49,11 +49,12 @@ export class Ledger {
     return this.#entries.size;
   }
 
-  restore({ [firstStartKey]: first, ...runs }: StoredRuns): void {
+  restore({ [firstStartKey]: first, ...runs }: StoredRuns, now: Instant): void {
     this.#firstStartMs = first?.startedMs ?? this.#startMs;
     for (const [id, stored] of Object.entries(runs)) {
       const entry = this.#entryOf(id);
       if (entry.activeMs === -Infinity) entry.stored = stored;
+      if (entry.series.lastExit === undefined) entry.series.continueFrom(restoredFailures(stored, now));
       if (entry.services.length === 0) setServices(entry, stored.services ?? []);
     }
   }
@@ -139,6 +140,7 @@ export class Ledger {
       if (entry.services.length === 0 && evidence.isIgnored !== true && run.exitedMs > this.#firstStartMs)
         setServices(entry, requestedNames);
       const ending = inferEnding(container, entry, this.#oldestRunMs, evidence);
+      if (ending === 'stopped') series.dismissFailures();
       series.addExit({ exitCode: run.exitCode, ending, ...times });
       Object.assign(entry, { identity: identityOf(container), current: {}, stored: undefined });
     } else if (isUp(container) && this.hasMissedExit(container)) {
@@ -165,14 +167,15 @@ export class Ledger {
     const entry = this.#entries.get(container.id);
     const { series, current, services = [] } = entry ?? {};
     const exit = series?.lastExit;
-    const isKnown = exit && !hasUnknownExit(container, exit) && now.monotonicMs >= listingPeriodOf(exit)[0];
+    const isLast = exit && !hasUnknownExit(container, exit);
+    const isKnown = isLast && now.monotonicMs >= listingPeriodOf(exit)[0];
     const isExpected = services.length > 0 && exit?.ending !== 'interrupted';
     const ending = isKnown ? exit.ending : container.deployment && inferEnding(container, entry, this.#oldestRunMs);
     const kills = current?.memoryKills?.filter((atMs) => now.wallMs - atMs < memoryKillsMs) ?? [];
     return {
       ending: isStopped(container) && (container.deployment !== undefined || isExpected) ? ending : undefined,
       lastRun: exit?.durationMs === undefined ? undefined : { exitCode: exit.exitCode!, durationMs: exit.durationMs },
-      lastCause: exit && (exit.seenMs !== undefined || services.length > 0) ? reportedCause(exit) : undefined,
+      lastCause: isLast && (exit.seenMs !== undefined || services.length > 0) ? reportedCause(exit) : undefined,
       keepsCrashing: series !== undefined && now.monotonicMs < alertEndMs(series),
       ...(isKnown && exit.hadMemoryKill && { hadMemoryKill: true }),
       ...(kills.length > 0 && { memoryKills: { count: kills.length, at: kills.at(-1)! } }),

@@ -1,4 +1,5 @@
 /** Finds the exits that no event has reported, and decides their causes from the facts that the engine still has. */
+import { isFailedExit } from '../../base/model/index.ts';
 import type { Entry } from './entry.ts';
 import type { Inspection, LedgerEvent } from './inputs.ts';
 import { causeOfExit, type Ending, type RunFacts } from './runs.ts';
@@ -39,8 +40,11 @@ export function inferEnding(
   { events = [], engineStartMs = 0 }: Evidence = {},
 ): Ending {
   const facts = (deployment ?? run)!;
-  if (stored?.ending !== undefined && facts.startedMs <= (stored.exitedMs ?? stored.startedMs ?? -1))
-    return stored.ending;
+  if (stored?.ending !== undefined && facts.startedMs <= (stored.exitedMs ?? stored.startedMs ?? -1)) {
+    // Docker was about to restart it after that crash, so a user has stopped it since.
+    const isHeld = (facts.restartsAlways || facts.restartsOnFailure) && stored.ending !== 'killed';
+    return isHeld && isFailedExit(stored.ending) ? 'stopped' : stored.ending;
+  }
   const requests = events
     .filter(({ engineMs }) => engineMs >= facts.startedMs)
     .map((event) => (event.kind === 'kill' ? event.request : event.kind));

@@ -111,8 +111,8 @@ export class RunSeries {
     else this.#insert(from, { startedMs: exit.engineMs, exit });
   }
 
-  /** Begins this series with the failed runs of a container that this one replaces. */
-  continueFrom({ failures }: RunSeries): void {
+  /** Begins this series with the failed runs of a container that this one replaces, or with those that were stored. */
+  continueFrom(failures: readonly FailedExit[]): void {
     this.#runs.unshift(...failures.map((exit) => ({ startedMs: -Infinity, exit: { ...exit } })));
   }
 

@@ -81,20 +81,20 @@ test.each([
 
 test('the services of a container are not replaced by those in the file of an earlier process', () => {
   const ledger = afterList();
-  ledger.restore({ a: { services: ['old'] } });
+  ledger.restore({ a: { services: ['old'] } }, at(210));
   ledger.recover(crashed, at(220));
   expect(ledger.exits(220_000).exits).toMatchObject([{ services: ['orders'] }]);
 });
 
 test('a stop in the file of an earlier process does not apply to a container that was seen running since', () => {
   const ledger = afterList();
-  ledger.restore({ a: { ending: 'stopped', exitedMs: 2_000 } });
+  ledger.restore({ a: { ending: 'stopped', exitedMs: 2_000 } }, at(210));
   expect(ledger.recover(crashed, at(220))).toMatchObject([{ event: { cause: 'crashed' } }]);
 });
 
 test('a run that 0.10.0 has stored without services is kept until the first list', () => {
   const [ledger, stored] = [new Ledger(0), { startedMs: 1_000, ending: 'stopped' } as const];
-  ledger.restore({ a: stored });
+  ledger.restore({ a: stored }, at(0));
   expect(ledger.storedRuns(0)['a']).toEqual(stored);
 });
 

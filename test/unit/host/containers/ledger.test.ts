@@ -156,6 +156,7 @@ test('the file has no ending of a container that runs again, which 0.10.0 would 
   const { files } = await PlayedHost.play('start, list, die 3, start, wait 6, list', server);
   expect(JSON.parse(files.files.get('deployed-containers.json')!)).toHaveProperty('a00000000000', {
     services: ['orders'],
+    failedAt: [expect.any(Number)],
   });
 });
 

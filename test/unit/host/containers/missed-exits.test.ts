@@ -265,3 +265,31 @@ test('a crash with --rm stays listed for an hour, although the lists lack the co
   expect(host.exits).toMatchObject([{ cause: 'crashed', isRemoved: true }]);
   expect((await host.play('wait 100')).exits).toEqual([]);
 });
+
+const slowLoop = 'start, wait 20, crash 2, start, wait 20, crash 2, start, wait 20, crash 2';
+
+test.each([always, onFailure])(
+  'docker stop between two restarts while the agent is down is no crash: %j',
+  async (setup) => {
+    const host = await PlayedHost.play(`${slowLoop}, wait 6, agent down, wait 20, stop, agent up, list`, setup);
+    expect(answersOf(host)).toEqual([undefined, [], []]);
+    expect((await host.play('start, wait 20, crash 2, start')).verdict.fault).toBeUndefined();
+  },
+);
+
+test('a loop that is too slow to stop traffic continues after a restart of the agent', async () => {
+  const host = await PlayedHost.play(`${slowLoop}, start, wait 12, agent down, agent up, list`, always);
+  expect(host.verdict.fault).toBe('restart-loop');
+  await host.play('wait 8, crash 2, start');
+  expect([host.lastExit?.restartLoop?.exits, host.exits.at(-1)?.crashes]).toEqual([4, 4]);
+  await host.play('wait 120, agent down, agent up, list');
+  expect(host.verdict.fault).toBeUndefined();
+});
+
+test.each(['kill 15, die 1, stop, agent down', 'agent down, kill 15, die 1, stop'])(
+  'the exit code 1 remains a stop after "%s"',
+  async (steps) => {
+    const { exit } = (await PlayedHost.play(`${running}, ${steps}, agent up`)).verdict;
+    expect(exit?.cause ?? exit?.likelyCause).toBe('stopped');
+  },
+);
