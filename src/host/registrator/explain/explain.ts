@@ -12,7 +12,7 @@ import {
 } from '../../../base/interfaces/index.ts';
 import { commandLine, runSliced } from '../../../base/lib/index.ts';
 import { baseNameOf, ecsAdvice, type ReportedContainer, type ReportedService } from '../../../base/model/index.ts';
-import { endedRunOf, isCompletedBatch, type ReportedState, type RunFacts } from '../../containers/index.ts';
+import { endedRunOf, type Inspection, isCompletedBatch, type RunFacts } from '../../containers/index.ts';
 import type { RegisteredService } from '../backend-interface.ts';
 import { type DeploymentFacts, deploymentFactsOf, isDeployed } from './deployment-facts.ts';
 import {
@@ -50,13 +50,8 @@ export interface Explanation {
 }
 
 /** The additional fields are not sent to other hosts. */
-export interface ContainerExplanation extends ReportedContainer {
-  /** Undefined for a stopped container that was not inspected. */
-  readonly run?: RunFacts;
-  /** The exit code of a container that was not inspected, if the engine's list has it. */
-  readonly exitCode?: number;
-  /** What the check "Container state" of its services reports while it runs. */
-  readonly reportedState?: ReportedState;
+export interface ContainerExplanation
+  extends ReportedContainer, Pick<Inspection, 'run' | 'exitCode' | 'reportedState'> {
   /** Undefined unless `portolan deploy` has created the container. */
   readonly deployment?: DeploymentFacts;
   /** Whether a container that has exited may be a job. It is undefined unless the container was inspected. */
@@ -65,19 +60,19 @@ export interface ContainerExplanation extends ReportedContainer {
   readonly isIgnored?: true;
 }
 
-/** The explanations of the containers that the reconciler has processed. */
-export interface ReconciledExplanations {
-  /** Looks up a container by its full ID. */
-  get(id: string): ContainerExplanation | undefined;
-  /** Returns all explanations with their full container IDs. */
-  all(): readonly (readonly [string, ContainerExplanation])[];
-  /** Looks up a container by name or ID prefix. */
-  find(ref: string): ContainerExplanation | undefined;
+interface ReconciledContainer {
+  readonly id: string;
+  readonly name: string;
+  /** Undefined if the container has been removed. */
+  readonly inspect: ContainerInspect | undefined;
+  readonly explanation: ContainerExplanation | undefined;
 }
 
 interface ExplainContext {
   readonly inspector: EngineInspector;
   readonly stopped: StoppedContainerCache<ContainerExplanation | undefined>;
+  /** The containers that the reconciler has processed, by their full IDs. */
+  readonly reconciled: ReadonlyMap<string, ReconciledContainer>;
   readonly settings: Settings;
   readonly clock: Clock;
 }
@@ -86,12 +81,8 @@ interface ExplainContext {
  * Explains one container (by ID or name), or all containers, including stopped ones.
  * @throws EngineError if the engine is unreachable or the container does not exist.
  */
-export async function explain(
-  context: ExplainContext,
-  reconciled: ReconciledExplanations,
-  containerRef: string | undefined,
-): Promise<Explanation> {
-  const { inspector, stopped } = context;
+export async function explain(context: ExplainContext, containerRef: string | undefined): Promise<Explanation> {
+  const { inspector, stopped, reconciled } = context;
   const containers: ContainerExplanation[] = [];
   if (containerRef === undefined) {
     const listed = await inspector.list({ all: true });
@@ -102,7 +93,7 @@ export async function explain(
     stopped.retain(needsInspect);
     for (const summary of listed) {
       const explained =
-        reconciled.get(summary.Id) ??
+        reconciled.get(summary.Id)?.explanation ??
         (needsInspect.has(summary) ? undefined : explainStopped(summary)) ??
         (await stopped.get(summary, () => inspectAndExplain(context, summary.Id)));
       // The container may have been removed since it was listed.
@@ -110,10 +101,14 @@ export async function explain(
     }
     // Removed containers are included as long as their services are still registered.
     const ids = new Set(listed.map(({ Id }) => Id));
-    const removed = reconciled.all().filter(([id, { services }]) => !ids.has(id) && services.length > 0);
-    containers.push(...removed.map(([, explained]) => explained));
+    for (const { id, explanation } of reconciled.values())
+      if (!ids.has(id) && explanation !== undefined && explanation.services.length > 0) containers.push(explanation);
   } else {
-    const explained = reconciled.find(containerRef) ?? (await inspectAndExplain(context, containerRef));
+    const matches = [...reconciled.values()].filter(({ id, name }) => matchesContainerRef(containerRef, id, name));
+    // The existing container is preferred. A removed container whose services are kept can have the same name as its
+    // replacement.
+    const known = matches.find(({ inspect }) => inspect !== undefined) ?? matches[0];
+    const explained = known?.explanation ?? (await inspectAndExplain(context, containerRef));
     if (explained === undefined) throw new EngineError(`No such container: ${containerRef}`, 404);
     containers.push(explained);
   }
@@ -125,14 +120,10 @@ export async function explain(
  * Explains one container as the engine has it now, even if the reconciler has not yet had its events.
  * @throws EngineError if the engine is unreachable or the container does not exist.
  */
-export async function explainFresh(
-  context: ExplainContext,
-  reconciled: ReconciledExplanations,
-  containerRef: string,
-): Promise<Explanation> {
+export async function explainFresh(context: ExplainContext, containerRef: string): Promise<Explanation> {
   const inspect = await context.inspector.inspect(containerRef);
   if (inspect === undefined) throw new EngineError(`No such container: ${containerRef}`, 404);
-  const known = reconciled.get(inspect.Id);
+  const known = context.reconciled.get(inspect.Id)?.explanation;
   const isCurrent =
     known !== undefined && known.state === inspect.State?.Status && isDeepStrictEqual(known.run, runFactsOf(inspect));
   return {
@@ -143,7 +134,7 @@ export async function explainFresh(
 
 /** Returns whether the registrator would ignore a container if it were running. An unknown one counts as ignored. */
 export async function excludes(
-  { inspector, settings, clock }: Omit<ExplainContext, 'stopped'>,
+  { inspector, settings, clock }: Pick<ExplainContext, 'inspector' | 'settings' | 'clock'>,
   containerRef: string,
 ): Promise<boolean> {
   const inspect = await inspector.inspect(containerRef);
