@@ -94,31 +94,27 @@ export function evaluateAlias(target: AliasTarget, view: AliasResult): AliasStat
   return found ? result : { status: 'passing', output: 'No checks found.' };
 }
 
+interface AliasCheckOptions {
+  readonly target: AliasTarget;
+  readonly source: AliasSource;
+  /** The ACL token for reading another node. The default is the agent's default token. */
+  readonly token?: string;
+  readonly clock: Clock;
+  readonly outputBytesMax: number;
+  readonly onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
+}
+
 export class AliasCheck {
-  readonly #target: AliasTarget;
-  readonly #clock: Clock;
-  readonly #outputBytesMax: number;
-  readonly #onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
+  readonly #options: AliasCheckOptions;
   readonly #stopWatching: () => void;
   #timer: Timer | undefined;
   #pendingEvaluation: Timer | undefined;
   #view: AliasResult | undefined;
   #last: AliasStatus | undefined;
 
-  constructor(options: {
-    readonly target: AliasTarget;
-    readonly source: AliasSource;
-    /** The ACL token for reading another node. The default is the agent's default token. */
-    readonly token?: string;
-    readonly clock: Clock;
-    readonly outputBytesMax: number;
-    readonly onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
-  }) {
+  constructor(options: AliasCheckOptions) {
     const { source, target, token = '' } = options;
-    this.#target = target;
-    this.#clock = options.clock;
-    this.#outputBytesMax = options.outputBytesMax;
-    this.#onStatus = options.onStatus;
+    this.#options = options;
     if (target.node === '') {
       this.#view = source.local();
       this.#stopWatching = source.onLocalChange(target.serviceId, () => this.#scheduleEvaluation());
@@ -143,25 +139,26 @@ export class AliasCheck {
    * reporting the check's own result is also a local change.
    */
   #scheduleEvaluation(): void {
-    this.#pendingEvaluation ??= this.#clock.after(0, () => {
+    this.#pendingEvaluation ??= this.#options.clock.after(0, () => {
       this.#pendingEvaluation = undefined;
       this.#evaluate();
     });
   }
 
   #evaluate(): void {
+    const { target, clock, outputBytesMax, onStatus } = this.#options;
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(reevaluateMs, () => this.#evaluate());
+    this.#timer = clock.after(reevaluateMs, () => this.#evaluate());
     if (this.#view === undefined) return;
-    const { status, expectedCause, ...texts } = evaluateAlias(this.#target, this.#view);
+    const { status, expectedCause, ...texts } = evaluateAlias(target, this.#view);
     // The output is truncated, because two checks that alias each other quote each other's output, which would grow
     // indefinitely.
-    const limit = (text: string): string => Buffer.from(text).subarray(0, this.#outputBytesMax).toString();
+    const limit = (text: string): string => Buffer.from(text).subarray(0, outputBytesMax).toString();
     const output = limit(texts.output);
     const details = texts.privateOutput === undefined ? undefined : { privateOutput: limit(texts.privateOutput) };
     const last = this.#last;
     if (last?.status === status && last.output === output && last.privateOutput === details?.privateOutput) return;
     this.#last = { status, output, ...details };
-    this.#onStatus(status, output, expectedCause ? { ...details, expectedCause } : details);
+    onStatus(status, output, expectedCause ? { ...details, expectedCause } : details);
   }
 }

@@ -12,43 +12,38 @@ import { limitNote } from './output-limit.ts';
 const expired = 'TTL expired';
 const expiredWithOutput = `${expired} (last output before timeout follows): `;
 
-type OnStatus = (status: CheckStatus, output: string, details?: ResultDetails) => void;
+interface TtlCheckOptions {
+  readonly clock: Clock;
+  readonly ttlMs: number;
+  readonly outputBytesMax: number;
+  /** The initial output, which the expiry message quotes. */
+  readonly lastOutput: string;
+  readonly onStatus: (status: CheckStatus, output: string, details?: ResultDetails) => void;
+}
 
 export class TtlCheck {
-  readonly #clock: Clock;
-  readonly #ttlMs: number;
-  readonly #outputBytesMax: number;
-  readonly #onStatus: OnStatus;
+  readonly #options: TtlCheckOptions;
   #timer: Timer | undefined;
   #lastOutput: string;
   #expiresAtMs = 0;
 
-  /** @param options.lastOutput the initial output, which the expiry message quotes. */
-  constructor(options: {
-    readonly clock: Clock;
-    readonly ttlMs: number;
-    readonly outputBytesMax: number;
-    readonly lastOutput: string;
-    readonly onStatus: OnStatus;
-  }) {
-    this.#clock = options.clock;
-    this.#ttlMs = options.ttlMs;
-    this.#outputBytesMax = options.outputBytesMax;
-    this.#onStatus = options.onStatus;
+  constructor(options: TtlCheckOptions) {
+    this.#options = options;
     this.#lastOutput = options.lastOutput.startsWith(expired) ? '' : options.lastOutput;
     this.#arm();
   }
 
   /** The time at which the check expires, as wall-clock time in ms, so that it can be saved across a restart. */
   get expiresAtWallMs(): number {
-    return this.#clock.wallMs() + this.#expiresAtMs - this.#clock.monotonicMs();
+    const { clock } = this.#options;
+    return clock.wallMs() + this.#expiresAtMs - clock.monotonicMs();
   }
 
   update(status: CheckStatus, output: string, details?: ResultDetails): void {
-    this.#lastOutput = limitNote(output, this.#outputBytesMax);
+    this.#lastOutput = limitNote(output, this.#options.outputBytesMax);
     this.#timer?.cancel();
     this.#arm();
-    this.#onStatus(status, this.#lastOutput, details);
+    this.#options.onStatus(status, this.#lastOutput, details);
   }
 
   stop(): void {
@@ -56,10 +51,11 @@ export class TtlCheck {
   }
 
   #arm(): void {
-    this.#expiresAtMs = this.#clock.monotonicMs() + this.#ttlMs;
+    const { clock, ttlMs, onStatus } = this.#options;
+    this.#expiresAtMs = clock.monotonicMs() + ttlMs;
     // After a stall of the agent, an update that has arrived in time may still be unread.
-    this.#timer = startTimeout(this.#clock, this.#ttlMs, () => {
-      this.#onStatus('critical', this.#lastOutput === '' ? expired : `${expiredWithOutput}${this.#lastOutput}`);
+    this.#timer = startTimeout(clock, ttlMs, () => {
+      onStatus('critical', this.#lastOutput === '' ? expired : `${expiredWithOutput}${this.#lastOutput}`);
     });
   }
 }
