@@ -83,15 +83,10 @@ export function remedyOfFault(node: string, name: string, fault: DeployedFault):
     case 'interrupted':
       return {
         remedy: 'A service needs "restart: unless-stopped" to start with its host.',
-        step: { intro: `To start it now, run this on ${node}`, command: docker('start') },
+        step: startStep(`To start it now, run this on ${node}`, name),
       };
     case 'stopped':
-      return {
-        step: {
-          intro: `Remove the service if it is no longer needed, or start it on ${node}`,
-          command: docker('start'),
-        },
-      };
+      return { step: startStep(`Remove the service if it is no longer needed, or start it on ${node}`, name) };
     case 'paused':
       return { step: { intro: `Resume it on ${node}`, command: docker('unpause') } };
     case 'not-started':
