@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import {
   type ContainerVerdict,
   type DetailedCheck,
+  drainReason,
   portWaitCheckId,
   portWaitNames,
 } from '../../../../src/base/model/index.ts';
@@ -84,6 +85,16 @@ test.each<Case>([
   ],
   ['has an unused port', { checks: [portWait('unused')] }, { state: 'running' }],
   ['is in maintenance', { checks: [failing, critical('_service_maintenance:web')] }, { state: 'maintenance' }],
+  [
+    'is drained',
+    { checks: [critical('_service_maintenance:web', { Notes: drainReason(nowMs) })] },
+    { state: 'drained' },
+  ],
+  [
+    'has a failing check and one without a result',
+    { checks: [failing, critical('new', { hasResult: false })] },
+    { state: 'unhealthy', fault: 'check-failing' },
+  ],
   ['is at its process limit', { isAtProcessLimit: true }, { state: 'unhealthy', fault: 'process-limit' }],
   ['has never passed', { hasNeverPassed: true }, { state: 'running', hasNeverPassed: true }],
   ['has lost a child process for lack of memory', { memoryKills }, { state: 'running', memoryKills }],
@@ -104,6 +115,22 @@ const notStarted = { state: 'created', startError: 'port is already allocated' }
 
 test.each<Case>([
   ['has finished', finished, { state: 'exited', exit }],
+  [
+    'has run out of memory, which only Docker has recorded',
+    { state: 'exited', run: { exitCode: 137, wasOutOfMemory: true } },
+    { state: 'exited', exit: { code: 137, likelyCause: 'out-of-memory', wasOutOfMemory: true } },
+  ],
+  [
+    'is a deployed server whose exit with code 0 the agent has missed',
+    { state: 'exited', ending: 'stopped', deployed: 'server' },
+    { state: 'exited', fault: 'stopped', exit: { code: 0, likelyCause: 'finished' } },
+  ],
+  [
+    'is a deployed job whose failure has no cause yet',
+    { state: 'exited', deployed: 'job', run: { exitCode: 3 } },
+    { state: 'exited', exit: { code: 3, likelyCause: 'crashed' } },
+  ],
+  ['is a deployed job that is being removed', { state: 'removing', deployed: 'job' }, { state: 'removing' }],
   ['is a deployed job and has finished', { ...finished, deployed: 'job' }, { state: 'completed', exit }],
   [
     'is a deployed server and has finished',

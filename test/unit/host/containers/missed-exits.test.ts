@@ -19,6 +19,12 @@ test.each<[string, history: string, fault: string | undefined, Setup?]>([
   ['a crash before two restarts', `${running}, die 3, agent down, agent up, agent down, agent up`, 'crashed'],
   ['docker kill before a restart', `${running}, kill 9, die 137, agent down, agent up`, 'killed'],
   [
+    'the same with a restart policy',
+    `${running}, kill 9, die 137, agent down, agent up`,
+    'killed',
+    { restartsAlways: true },
+  ],
+  [
     'docker stop with exit code 1 before a restart',
     `${running}, kill 15, die 1, stop, agent down, agent up`,
     undefined,
@@ -293,3 +299,8 @@ test.each(['kill 15, die 1, stop, agent down', 'agent down, kill 15, die 1, stop
     expect(exit?.cause ?? exit?.likelyCause).toBe('stopped');
   },
 );
+
+test('a crash that the agent has missed does not end the series of failures', async () => {
+  const host = await PlayedHost.play(`${slowLoop}, start, wait 20, agent down, die 2, agent up, list`);
+  expect((await host.play('start, wait 20, die 2')).lastExit?.restartLoop).toBeDefined();
+});
