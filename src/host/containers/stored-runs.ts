@@ -12,7 +12,7 @@ export type StoredRuns = Readonly<Record<string, StoredRun>>;
 
 export const firstStartKey = 'agent';
 
-/** The number of stored failures of a container. It is well above the threshold of alerts. */
+/** The number of stored failures of a container. It exceeds the threshold of alerts. */
 const failuresMax = 10;
 
 /** Returns undefined if a later process need not know the container. */
