@@ -1,4 +1,4 @@
-/** The kinds of problems that an agent reports. A new problem is one row, with an alert rule and a row in the runbook. */
+/** The kinds of problems that an agent reports. Each has an alert rule, and a row in docs/operations/troubleshooting.md. */
 
 interface ProblemKind {
   readonly title: string;

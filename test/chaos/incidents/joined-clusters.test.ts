@@ -21,7 +21,7 @@ incidentTest('two clusters are joined: both report it and keep their data', serv
   }
   await incident.expectAlert(first, 'PortolanClustersJoined');
 
-  // The following recovery steps are those of the runbook.
+  // The following recovery steps are those of docs/operations/troubleshooting.md.
   await second.kill();
   // The test waits for the failure detection. Otherwise, the first server could still be probing the second one when
   // that restarts, which would join the clusters again.

@@ -1,4 +1,7 @@
-/** Refuses a start on files of two histories, and tells the operator which files belong to each. */
+/**
+ * Refuses a start on files of two histories, and tells the operator which files belong to each. It cannot notice an older
+ * file that ends exactly where a newer one starts a term.
+ */
 import type { LogPosition } from '../log-entry.ts';
 import type { Contradiction, LogContents } from './log-contents.ts';
 import { LogCorruptionError, type SnapshotMeta, type SnapshotStore } from './store-interfaces.ts';

@@ -212,7 +212,7 @@ function Quorum({ title }: { readonly title: string }): JSX.Element {
                   ? 'This server has not joined a Raft cluster yet.'
                   : `An election needs ${Math.floor(voters.length / 2) + 1} of ${count(voters.length, 'voter')}.`}{' '}
                 {failed.length > 0 && <b>{downSentence(failed)}</b>}
-                See the <a href={manualUrl('operations/runbook.md#no-cluster-leader')}>runbook</a>.
+                See <a href={manualUrl('operations/troubleshooting.md#no-cluster-leader')}>Troubleshooting</a>.
               </p>
             </div>
             <StatusTable label="Servers" columns={['Server', 'Voter', 'Role', 'Gossip status']}>
