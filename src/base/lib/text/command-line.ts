@@ -58,6 +58,7 @@ export function quoteForPasting(value: string): string {
   return parts.map((part, index) => (index % 2 === 1 ? escapeCharacter(part) : part && shellQuote(part))).join('');
 }
 
+/** Writes an unprintable character as `$'\x1b'`, which needs Bash or zsh. */
 function escapeCharacter(character: string): string {
   if (character === '\\') return '\\\\';
   const bytes = Array.from(new TextEncoder().encode(character), (byte) => `\\x${byte.toString(16).padStart(2, '0')}`);
