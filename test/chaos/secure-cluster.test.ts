@@ -1,4 +1,4 @@
-// Runs the commands of docs/guides/cluster.md and secure-cluster.md on separate hosts, and tests what each credential
+// Runs the commands of docs/guides/cluster.md and security.md on separate hosts, and tests what each credential
 // can do. The tests share one cluster and depend on their order.
 import { type ChildProcess, execFile } from 'node:child_process';
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
@@ -27,7 +27,7 @@ import { accessFromHost, shellIn } from '../helpers/outside-access/index.ts';
 /** The longest wait for the cluster on a busy machine, in ms. */
 const settleMs = 120_000;
 const timeout = 2 * settleMs;
-const guide = ['cluster.md', 'secure-cluster.md']
+const guide = ['cluster.md', 'security.md']
   .map((name) => readFileSync(resolve(import.meta.dirname, '../../docs/guides', name), 'utf8'))
   .join('\n');
 const required = { namespaces: namespacesSkipReason() === undefined || undefined, consul: realConsul() };

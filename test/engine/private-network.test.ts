@@ -78,7 +78,7 @@ describe.skipIf(skipReason !== undefined)('three hosts on WireGuard', { timeout 
       await tunnel.start(host);
       await host.docker('import', join(repository, '.cache/base-images/busybox-1.36.tar'), 'busybox');
     });
-    await mesh.workstation.type(mesh.workstation.scriptCommandsOf('guides/private-network.md', '3. '));
+    await mesh.workstation.type(mesh.workstation.scriptCommandsOf('guides/network.md', 'Hosts without'));
     await onEachHost(startStreams);
     await untilAllCallEachOther();
   }, timeout);

@@ -54,7 +54,7 @@ test.each([
   'docs/installation.md',
   'docs/guides/bridge-cluster.md',
   'docs/guides/cluster.md',
-  'docs/guides/secure-cluster.md',
+  'docs/guides/security.md',
   'deploy/README.md',
 ])('each command of %s that starts an agent is run by a test that tries it from outside', (page) => {
   const starts = /portolan agent|compose .*up|enable --now/;
