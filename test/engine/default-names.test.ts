@@ -81,7 +81,7 @@ describe.skipIf(skipReason !== undefined)('the default names after an upgrade fr
   test('compare lists each name that would change, and none with its advice', async () => {
     const token = readFileSync(join(cluster.directory, 'secrets/admin.token'), 'utf8').trim();
     const page = readFileSync(join(repository, 'docs/operations/upgrade.md'), 'utf8');
-    const command = commandBlocks(page.split('### Preview the service names\n')[1]!)[0]!.code.trim();
+    const command = commandBlocks(page.split('## Preview the service names\n')[1]!)[0]!.code.trim();
     const compare = (...flags: string[]): Promise<string> =>
       hosts[0]!.sh(`export CONSUL_HTTP_TOKEN=${token}; ${command} "$@" || echo "exit code $?"`, ...flags);
     const output = await compare();

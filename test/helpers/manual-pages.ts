@@ -8,6 +8,9 @@ export const manualPages: readonly string[] = [
   'CHANGELOG.md',
   'deploy/README.md',
   'ecs/README.md',
+  '.github/architecture.md',
+  '.github/testing.md',
+  'test/bench/results/README.md',
   ...readdirSync(join(import.meta.dirname, '../../docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),

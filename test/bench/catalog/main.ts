@@ -182,7 +182,7 @@ try {
   if (!isQuick) {
     publishSections({ report: 'catalog-growth', command: 'npm run bench -- catalog', loadAtStart }, [
       { section: growth, page: benchmarkPage, marker: 'catalog' },
-      { section: load, page: 'docs/operations/sizing.md', marker: 'server-load' },
+      { section: load, page: benchmarkPage, marker: 'server-load' },
     ]);
   }
   checkThresholds([growth]);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type HttpTarget, restoreSnapshot, saveSnapshot, writeKeys } from '../../helpers/agents/bulk-keys.ts';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { fillPage } from '../support/publish.ts';
-import { count, describeMachine, markdownTable, originText, progress, show } from '../support/report.ts';
+import { count, describeMachine, markdownTable, originText, progress, show, sizingPage } from '../support/report.ts';
 
 const instancesPerNode = 25;
 const instancesPerService = 10;
@@ -90,4 +90,4 @@ const columns = [
   'Restore (s)',
 ];
 const origin = originText(describeMachine(loadAtStart), 'npm run bench -- sizing');
-fillPage('docs/operations/sizing.md', { sizes: `${markdownTable({ columns, rows })}\n\n${origin}` });
+fillPage(sizingPage, { sizes: `${markdownTable({ columns, rows })}\n\n${origin}` });

@@ -2,7 +2,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Comparison, withHeadlines, withParts } from './page.ts';
-import { describeMachine, markdownTable, originText, progress, type Section, writeReport } from './report.ts';
+import {
+  describeMachine,
+  markdownTable,
+  originText,
+  progress,
+  type Section,
+  sizingPage,
+  writeReport,
+} from './report.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 
@@ -30,8 +38,13 @@ export function fillPage(
   parts: Readonly<Record<string, string>>,
   headlines: readonly Comparison[] = [],
 ): void {
+  rewrite(page, (text) => withParts(text, parts));
+  if (headlines.length > 0) rewrite(sizingPage, (text) => withHeadlines(text, headlines));
+}
+
+function rewrite(page: string, change: (text: string) => string): void {
   const path = join(root, page);
-  writeFileSync(path, withHeadlines(withParts(readFileSync(path, 'utf8'), parts), headlines));
+  writeFileSync(path, change(readFileSync(path, 'utf8')));
   progress(`updated ${page}`);
 }
 

@@ -8,8 +8,10 @@ import { cpus, loadavg, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { bundle } from '../../helpers/agents/bundle.ts';
 
-/** The path of the benchmark page in the project. */
-export const benchmarkPage = 'docs/reference/benchmarks.md';
+/** The page with the methods and the results, by its path in the project. */
+export const benchmarkPage = 'test/bench/results/README.md';
+/** The page of the manual that has the headline table. */
+export const sizingPage = 'docs/operations/sizing.md';
 
 export interface Row {
   readonly cells: readonly string[];

@@ -1,10 +1,10 @@
-// Checks that the files, folders and functions that docs/architecture.md names exist.
+// Checks that the files, folders and functions that .github/architecture.md names exist.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 const root = resolve(import.meta.dirname, '../../..');
-const page = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
+const page = readFileSync(join(root, '.github/architecture.md'), 'utf8');
 
 test('every file and folder that the page names exists', () => {
   const existing = ['/dist', '/docs/reference'];

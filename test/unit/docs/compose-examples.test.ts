@@ -62,7 +62,6 @@ function planOf(file: PrintedFile): ReturnType<typeof plan> {
 }
 
 const examples = [
-  { page: 'README.md', name: 'shop', containers: 3 },
   { page: 'docs/guides/split-compose.md', name: 'shop', containers: 5 },
   { page: 'compose/stores/etcd.yaml', name: 'etcd', containers: 3 },
   { page: 'compose/stores/redis-sentinel.yaml', name: 'cache', containers: 5 },
