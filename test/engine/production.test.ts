@@ -106,7 +106,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       const { spare, hosts, workstation } = deployment;
       const before = await containers();
       await type(`cp ~/cluster/hosts ~/hosts; echo '${spare.address} host' >>~/cluster/hosts`);
-      const skip = workstation.printedCommandsOf('guides/deployments.md', 'Deploy while a host is dead').trim();
+      const skip = workstation.printedCommandsOf('optional/deploy.md', 'Deploy while a host is dead').trim();
       expect(await type(`${skip} 2>&1`)).toMatch(/worker connects to db:5432\n[^]*Everything is up to date\./);
       await type('mv ~/hosts ~/cluster/hosts');
 
@@ -118,14 +118,14 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
         'busybox',
         'true',
       );
-      await fromManual('guides/deployments.md', 'Rename or remove a service');
+      await fromManual('optional/deploy.md', 'Rename or remove a service');
       expect(await containers()).toEqual(before);
     },
   );
 
   test("the manual's CLI commands run from the workstation", async () => {
     expect(await deployment.workstation.follow(4, 2)).toContain('shop-db-1');
-    expect(await fromManual('guides/workstation.md', 'Run a command')).toMatch(/host-c[^]*No problems found/);
+    expect(await fromManual('optional/hosts.md', 'Run a command')).toMatch(/host-c[^]*No problems found/);
   });
 
   test.each([
@@ -224,7 +224,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
 
   test('a rotated token is revoked, and its successor works', inRelease, async () => {
     const previous = deployment.token('deploy');
-    await fromManual('guides/workstation.md', 'Rotate a token');
+    await fromManual('optional/hosts.md', 'Rotate a token');
     const readSelf = (token: string): Promise<string> =>
       type(`CONSUL_HTTP_TOKEN=${token} portolan host cli acl token read -self`);
     expect(await readSelf(deployment.token('deploy'))).toContain('deploy.token');
@@ -239,7 +239,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       const members = (): Promise<string> => deployment.portolan(hosts[0], 'viewer', 'members');
       await deployment.boot([spare]);
       const callsWhileJoining = await deployment.callsDuring(async () => {
-        await fromManual('guides/workstation.md', 'Add a host');
+        await fromManual('optional/hosts.md', 'Add a host');
 
         const settings = join(workstation.clusterDirectory, `${spare.address}.env`);
         await writeFile(settings, "PORTOLAN_LOCAL_CONFIG='no_such_key = 1'");
@@ -254,7 +254,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
           (await spare.sh('docker logs portolan 2>&1')).includes('This agent has left its cluster');
         await deployment.until('the restarted container to stay out', isWaiting);
         expect(await members()).toMatch(/^host-d +\S+ +left /m);
-        await fromManual('guides/workstation.md', 'Add a host');
+        await fromManual('optional/hosts.md', 'Add a host');
       });
       // Lookups are not checked here, because copying the image can stall all simulated hosts on a busy machine.
       expect(failedConnections(callsWhileJoining)).toEqual([]);
@@ -268,7 +268,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
           (await deployment.callsSince(startMs)).some(({ instance }) => instance?.endsWith(spare.name));
         await deployment.until('a call to the new host', isCalled);
         await type(`WEB_VERSION=1.29 portolan app rollout ${shop} web 10.0.0.12`);
-        await fromManual('guides/workstation.md', 'Retire a host');
+        await fromManual('optional/hosts.md', 'Retire a host');
       });
       expect(failedCalls(calls)).toEqual([]);
       expect(await members()).toMatch(/^host-d +\S+ +left /m);
@@ -295,7 +295,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
     const [addListener, upgrade] = deployment.workstation
       .printedCommandsOf('operations/monitoring.md', 'Prometheus')
       .split('\n');
-    expect(upgrade).toBe(deployment.workstation.printedCommandsOf('tutorial-cluster.md', '7. ').trim());
+    expect(upgrade).toBe(deployment.workstation.printedCommandsOf('optional/hosts.md', '7. ').trim());
     await type(addListener!);
     const calls = await deployment.callsDuring(() => events.replaceAgents(deployment, deployment.hosts));
     expect(failedConnections(calls)).toEqual([]);
@@ -345,7 +345,7 @@ describe.skipIf(skipReason !== undefined)('three hosts in production', { timeout
       deployment.hosts[0].sh('ls "$(docker info -f {{.DockerRootDir}})/portolan-files"');
     expect(await copies()).toBe('shop');
     await onEachHost('rm', '--force', 'caller');
-    await fromManual('guides/deployments.md', 'Remove the application');
+    await fromManual('optional/deploy.md', 'Remove the application');
     expect([await containers(), await copies()]).toEqual([['', '', ''], '']);
     expect((await onEachHost('network', 'ls')).join()).not.toContain('shop');
     expect(await deployment.hosts[2].docker('volume', 'ls')).toContain('shop_data');

@@ -49,7 +49,7 @@ const gnuOnlyCalls = [
 /** These calls are in instructions for a Linux host. */
 const linuxHostCalls: Readonly<Record<string, RegExp>> = {
   'deploy/README.md': /^(?:install|sed -i) /,
-  'docs/guides/takeover.md': /^mv -T /,
+  'docs/optional/deploy.md': /^mv -T /,
   'docs/installation.md': /^stat -c /,
 };
 

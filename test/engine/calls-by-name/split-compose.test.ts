@@ -1,4 +1,4 @@
-// Runs the Compose files of docs/guides/split-compose.md on three hosts with `compose/host`. No image can be pulled, so
+// Runs the Compose files of docs/optional/deploy.md on three hosts with `compose/host`. No image can be pulled, so
 // an override file gives each service BusyBox with this machine's PostgreSQL, Redis or etcd.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { currentRelease } from './releases.ts';
 
 const timeout = 600_000;
 const skipReason = engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason());
-const guide = readFileSync(join(repository, 'docs/guides/split-compose.md'), 'utf8');
+const guide = readFileSync(join(repository, 'docs/optional/deploy.md'), 'utf8');
 const composeFiles = {
   shop: /^```yaml\n(name: shop\n[^]*?)^```$/m.exec(guide)![1]!,
   etcd: readFileSync(join(repository, 'compose/stores/etcd.yaml'), 'utf8'),

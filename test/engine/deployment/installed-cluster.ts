@@ -75,7 +75,7 @@ export class InstalledCluster {
 
   /** Runs the commands below a heading of the guide to these commands. */
   follow(heading: string): Promise<string> {
-    const text = readFileSync(join(repository, 'docs/guides/daily-commands.md'), 'utf8');
+    const text = readFileSync(join(repository, 'docs/optional/deploy.md'), 'utf8');
     const { code } = commandBlocks(text.split(`## ${heading}`)[1]!)[0]!;
     return this.#workstation.paste(`PATH=${this.#bin}:$PATH; ${code}`);
   }

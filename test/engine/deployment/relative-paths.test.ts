@@ -30,7 +30,7 @@ describe.skipIf(skipReason !== undefined)('a writable relative path', { timeout 
 
   /** The guide moves its database from the host .13 to .12. */
   async function fromGuide(heading: string, block = 0): Promise<void> {
-    const text = cluster.workstation.printedCommandsOf('guides/deployments.md', heading, block);
+    const text = cluster.workstation.printedCommandsOf('optional/deploy.md', heading, block);
     const host = cluster.hosts[text.includes('10.0.0.13') ? 1 : 0];
     const root = await host.docker('info', '--format={{.DockerRootDir}}');
     await type(text.replaceAll(/10\.0\.0\.1[23]/g, host.address).replace('/var/lib/docker', root));

@@ -107,7 +107,7 @@ export class Deployment {
   async setUp(): Promise<void> {
     await this.boot();
     this.workstation.skipBuilds();
-    await this.workstation.type(this.workstation.scriptCommandsOf('tutorial-cluster.md', '2. '));
+    await this.workstation.type(this.workstation.scriptCommandsOf('optional/hosts.md', '2. '));
     const up = ['compose', '-f', join(import.meta.dirname, 'small-shop.yaml'), 'up', '-d'];
     await Promise.all(this.hosts.map((host) => host.docker(...up, 'web', ...(host === this.hosts[2] ? ['db'] : []))));
     await this.untilPassing(this.hosts[0], 'shop', 3);
@@ -117,7 +117,7 @@ export class Deployment {
   /** Deploys a version of the web service as the tutorial does. By default, it is the one after the current version. */
   async rollOut(version = webVersions[++this.#rollouts % webVersions.length]!): Promise<void> {
     await this.workstation.paste(
-      this.workstation.printedCommandsOf('tutorial-cluster.md', '5. ').replace('1.29', version),
+      this.workstation.printedCommandsOf('optional/hosts.md', '5. ').replace('1.29', version),
     );
   }
 

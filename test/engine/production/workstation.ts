@@ -145,7 +145,7 @@ export class Workstation {
 
   /** Runs one command block of a numbered step of the cluster tutorial. It needs {@link installCommand}. */
   follow(step: number, block = 0): Promise<string> {
-    return this.paste(this.printedCommandsOf('tutorial-cluster.md', `${step}. `, block));
+    return this.paste(this.printedCommandsOf('optional/hosts.md', `${step}. `, block));
   }
 
   #prepareShell(shell: readonly string[], commands: string): [program: string, args: string[]] {

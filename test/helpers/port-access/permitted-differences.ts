@@ -16,7 +16,7 @@ export interface Access {
   readonly way: 'short name' | 'any way';
 }
 
-/** Each key is in a table of differences, in docs/guides/split-compose.md or docs/reference/deployments.md. */
+/** Each key is in a list of differences, in docs/optional/deploy.md or docs/optional/deployment-rules.md. */
 export const lostAcrossHosts: Readonly<Record<string, (access: Access) => boolean>> = {
   'Only declared TCP ports are': ({ port }) => port === undeclaredPort,
   'A caller needs a network that is not `internal`': ({ caller }) => caller.service?.networks.join() === 'inner',

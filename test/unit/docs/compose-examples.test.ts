@@ -62,7 +62,7 @@ function planOf(file: PrintedFile): ReturnType<typeof plan> {
 }
 
 const examples = [
-  { page: 'docs/guides/split-compose.md', name: 'shop', containers: 5 },
+  { page: 'docs/optional/deploy.md', name: 'shop', containers: 5 },
   { page: 'compose/stores/etcd.yaml', name: 'etcd', containers: 3 },
   { page: 'compose/stores/redis-sentinel.yaml', name: 'cache', containers: 5 },
 ];
@@ -74,25 +74,9 @@ test.each(examples)('the planner accepts the project $name of $page', ({ page, n
   expect(new Set(rows.map(([, host]) => host))).toEqual(new Set(['a', 'b', 'c']));
 });
 
-/** For each example of a page, the services and the hosts on which the text says that they run. */
-const referencePages = [
-  { page: 'docs/reference/deployments.md', placements: [['redis c', 'web a', 'web b']] },
-  {
-    page: 'docs/reference/compose-extensions.md',
-    placements: [
-      ['web a', 'web b'],
-      ['redis c', 'web a'],
-      ['scheduler c', 'web a', 'web b'],
-      ['wiki a'],
-      ['web a'],
-      ['api a'],
-    ],
-  },
-  { page: 'docs/reference/deployment-data.md', placements: [['db c', 'web a']] },
-];
-
-test.each(referencePages)('the planner accepts each example of $page without a warning', ({ page, placements }) => {
-  const plans = filesOf(page).map(planOf);
+test('the planner accepts each example of the deployment rules without a warning', () => {
+  const plans = filesOf('docs/optional/deployment-rules.md').map(planOf);
   expect(plans.flatMap(({ refusal, warning }) => [refusal, warning]).filter(Boolean)).toEqual([]);
-  expect(plans.map(({ rows }) => rows.map(([service, host]) => `${service} ${host}`).sort())).toEqual(placements);
+  const placements = plans.map(({ rows }) => rows.map(([service, host]) => `${service} ${host}`).sort());
+  expect(placements).toEqual([['db c', 'web a'], ['api a']]);
 });

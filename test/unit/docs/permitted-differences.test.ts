@@ -8,8 +8,8 @@ const sectionOf = (page: string, heading: string): string =>
     .find((section) => section.startsWith(`${heading}\n`))!;
 
 test('the manual lists each difference that the comparison with plain Compose permits', () => {
-  const tables =
-    sectionOf('docs/guides/split-compose.md', 'What changes') +
-    sectionOf('docs/reference/deployments.md', 'Differences from Compose');
-  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !tables.includes(text))).toEqual([]);
+  const lists =
+    sectionOf('docs/optional/deploy.md', 'What changes') +
+    sectionOf('docs/optional/deployment-rules.md', 'Differences from Compose');
+  expect([...Object.keys(lostAcrossHosts), gainedAcrossHosts].filter((text) => !lists.includes(text))).toEqual([]);
 });

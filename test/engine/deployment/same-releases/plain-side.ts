@@ -1,6 +1,6 @@
 /**
  * Deploys with `docker compose up` on one host. Everything else that this file does is a deliberate difference of
- * `deploy`, which belongs in docs/reference/deployments.md.
+ * `deploy`, which belongs in docs/optional/deployment-rules.md.
  */
 import type { Machine } from '../../production/machine.ts';
 import { imageOf, type Overrides, type Project, type Service, type Services, writeCheckout } from './application.ts';
