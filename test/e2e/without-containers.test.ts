@@ -141,9 +141,10 @@ test("the guide's commands register, change and resolve a service without a cont
     /\b(?:8080|8500|8600)\b/g,
     (port) => String(ports[port]),
   );
-  const [serve, start, lookUp, reload, register, deregister, ...others] = commandBlocks(guide).map(({ code }) =>
-    code.trim(),
-  );
+  const [serve, start, lookUp, reload, register, deregister, ...others] = commandBlocks(guide)
+    // test/manual/run.mjs runs the page's other blocks.
+    .filter(({ mark }) => mark === 'run by')
+    .map(({ code }) => code.trim());
   expect(others).toEqual([]);
 
   const directory = createDirectory();

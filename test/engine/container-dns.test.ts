@@ -7,7 +7,7 @@ import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../helpers/engine/dockerd.ts';
 
-const page = resolve(import.meta.dirname, '../../docs/guides/container-dns.md');
+const page = resolve(import.meta.dirname, '../../docs/guides/dns.md');
 
 describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that serves DNS to containers', () => {
   let folder: string;

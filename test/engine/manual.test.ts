@@ -74,7 +74,7 @@ describe.skipIf(skip)('the manual', () => {
     beforeAll(async () => {
       gateway = await build.engine.docker('network', 'inspect', 'bridge', '-f', '{{(index .IPAM.Config 0).Gateway}}');
       // The guide's upstream DNS server is replaced, so that no DNS query leaves the test's network namespace.
-      guide = (await readPage('docs/guides/container-dns.md'))
+      guide = (await readPage('docs/guides/dns.md'))
         .split('\n## Serve port 53 from the agent\n')[1]!
         .replaceAll('192.0.2.53', '127.0.0.1:1')
         .replaceAll('172.17.0.1', gateway);

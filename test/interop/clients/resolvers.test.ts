@@ -166,7 +166,7 @@ function fileOf(name: string, text: string): string {
 
 /** Returns the manual's configuration for this resolver, with the test's DNS port. */
 function documentedConfig(resolver: string): string {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/guides/container-dns.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/guides/dns.md'), 'utf8');
   const block = new RegExp(`^${resolver}, [^]*?^\`\`\`\\w+\n([^]*?)^\`\`\``, 'm').exec(page)?.[1];
   return block!.replaceAll('8600', String(ports.dns));
 }
