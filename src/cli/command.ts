@@ -146,7 +146,7 @@ export interface Command {
   readonly name: string;
   readonly summary: string;
   readonly help: string;
-  /** The command's definition, from which its help and its entry in the manual are generated. */
+  /** The command's definition, from which its help is generated. */
   readonly documentation: CommandDocumentation;
   /** The flags for shell completion, sorted. A name lacks the first dash, so that of `--file` is `-file`. */
   readonly flags: readonly { readonly name: string; readonly help: string }[];

@@ -22,7 +22,7 @@ export interface HttpOptions {
   readonly datacenter: string;
   /** Whether every JSON response is indented, as with `-dev`. */
   readonly pretty: boolean;
-  /** `http_config.response_headers`. */
+  /** `http_config.response_headers`. The response to a plain request on the HTTPS port lacks them. */
   readonly responseHeaders: Readonly<Record<string, string>>;
   /** `http_config.block_endpoints`: path prefixes. */
   readonly blockEndpoints: readonly string[];

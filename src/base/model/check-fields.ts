@@ -43,7 +43,7 @@ const table = {
     json: 'CheckID',
     key: 'id',
     stored: 'always',
-    help: 'The ID of the check, unique on this agent. Default: the name, or `service:ID` for the check of a service.',
+    help: 'The ID, unique on this agent. Default: the name, or `service:ID` for the check of a service.',
   },
   name: {
     type: 'string',
@@ -75,7 +75,7 @@ const table = {
     stored: 'always',
     jsonAliases: ['Args', 'script_args'],
     keyAlias: 'scriptargs',
-    help: 'The command to run and its arguments. Exit code 0 is passing, 1 is a warning, and any other code is critical.',
+    help: 'The command and its arguments. Exit code 0 is passing, 1 is a warning, and any other code is critical.',
   },
   http: {
     type: 'string',
@@ -89,7 +89,7 @@ const table = {
     json: 'Header',
     key: 'header',
     stored: 'always',
-    help: 'The headers of the HTTP request. Each header has a list of values.',
+    help: 'The HTTP headers, each with a list of values.',
   },
   method: { type: 'string', json: 'Method', key: 'method', stored: 'always', help: 'The method of the HTTP request.' },
   body: {
@@ -113,21 +113,21 @@ const table = {
     json: 'Interval',
     key: 'interval',
     stored: 'always',
-    help: 'The time between runs. Required for all check types except `ttl` and `alias_service`.',
+    help: 'The time between runs. Required except for `ttl` and `alias_service`.',
   },
   aliasNode: {
     type: 'string',
     json: 'AliasNode',
     key: 'alias_node',
     stored: 'always',
-    help: 'The check mirrors the health of this node, or of a service on it.',
+    help: 'Mirrors the health of this node, or of a service on it.',
   },
   aliasService: {
     type: 'string',
     json: 'AliasService',
     key: 'alias_service',
     stored: 'always',
-    help: 'The check mirrors the health of this service.',
+    help: 'Mirrors the health of this service.',
   },
   dockerContainerId: {
     type: 'string',
@@ -295,7 +295,7 @@ const table = {
     stored: 'never',
     jsonAliases: ['service_id'],
     keyAlias: 'serviceid',
-    help: 'The ID of the service that the check belongs to.',
+    help: 'The service that it belongs to.',
   },
   token: {
     type: 'string',

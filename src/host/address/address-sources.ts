@@ -104,7 +104,7 @@ const table = [
   {
     kind: 'advertise-variable',
     title: 'variable PORTOLAN_ADVERTISE_ADDR',
-    help: 'The variable `PORTOLAN_ADVERTISE_ADDR`',
+    help: '`PORTOLAN_ADVERTISE_ADDR`',
     variable: 'PORTOLAN_ADVERTISE_ADDR',
     isSetting: true,
     advertise: { when: [], read: readVariable, validate: acceptLocalAddress },
@@ -121,7 +121,7 @@ const table = [
   {
     kind: 'host-ip-variable',
     title: 'variable HOST_IP',
-    help: 'The variable `HOST_IP`',
+    help: '`HOST_IP`',
     variable: 'HOST_IP',
     advertise: { when: [inContainer], read: readVariable },
     hostAddress: { when: [inContainer], read: readVariable, validate: refuseContainerAddress },
@@ -129,7 +129,7 @@ const table = [
   {
     kind: 'node-ip-variable',
     title: 'variable NODE_IP',
-    help: 'The variable `NODE_IP`',
+    help: '`NODE_IP`',
     variable: 'NODE_IP',
     advertise: { when: [inContainer], read: readVariable },
     hostAddress: { when: [inContainer], read: readVariable, validate: refuseContainerAddress },
@@ -137,7 +137,7 @@ const table = [
   {
     kind: 'pod-ip-variable',
     title: 'variable POD_IP',
-    help: 'The variable `POD_IP`',
+    help: '`POD_IP`',
     variable: 'POD_IP',
     advertise: { when: [inContainer], read: readVariable },
   },
@@ -179,14 +179,14 @@ const table = [
   {
     kind: 'published-port',
     title: 'published port',
-    help: 'The address on which the gossip port is published',
+    help: "The published gossip port's address",
     advertise: { when: [behindNat, gossipPortMayBePublished], read: readTcpGossipBinding },
     hostAddress: { when: [onContainerNetwork], read: readAnyGossipBinding },
   },
   {
     kind: 'swarm-node',
     title: 'swarm node address',
-    help: 'The address of the swarm node',
+    help: "The swarm node's address",
     advertise: { when: [behindNat, gossipPortMayBePublished], read: readSwarmNode },
     hostAddress: { when: [onContainerNetwork], read: readSwarmNode },
   },

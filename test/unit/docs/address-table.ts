@@ -8,12 +8,14 @@ function describeRule(rule: { readonly when: readonly { readonly help: string }[
   return text[0]!.toUpperCase() + text.slice(1);
 }
 
-export const addressTable = table(
-  ['Order', 'Source', 'Used for the advertise address', 'Used for the host address'],
-  addressSources.map(({ help, advertise, hostAddress }, index) => [
-    String(index + 1),
-    help,
-    describeRule(advertise),
-    describeRule(hostAddress),
-  ]),
-);
+/** Consecutive sources with the same conditions share a row. */
+const rows: [sources: string, advertise: string, hostAddress: string][] = [];
+for (const source of addressSources) {
+  const advertise = describeRule(source.advertise);
+  const hostAddress = describeRule(source.hostAddress);
+  const last = rows.at(-1);
+  if (last?.[1] === advertise && last[2] === hostAddress) last[0] += `<br>${source.help}`;
+  else rows.push([source.help, advertise, hostAddress]);
+}
+
+export const addressTable = table(['Source', 'Advertise address', 'Host address'], rows);

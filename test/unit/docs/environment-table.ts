@@ -6,7 +6,7 @@ import { addressTable } from './address-table.ts';
 import { code, sections, table } from './markdown.ts';
 import { captures, sourceText, textOf } from './source-text.ts';
 
-export const environmentTable = sections('##', environmentHelp, (variables) =>
+export const environmentTable = sections('###', environmentHelp, (variables) =>
   table(
     ['Variable', 'Description'],
     Object.entries(variables).map(([names, text]) => [names.split(', ').map(code).join('<br>'), text]),

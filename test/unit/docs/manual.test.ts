@@ -56,7 +56,7 @@ function problemOf(line: string): string {
   const found = findCommand(line.split(/\s+/));
   if (found.kind === 'unknown') return `no such command: ${line}`;
   if (found.kind === 'group') return '';
-  const known = [...found.command.flags.map(({ name }) => name), 'h'];
+  const known = [...found.command.flags.map(({ name }) => name), 'h', 'help'];
   const flags = ownArguments(found.command.documentation, found.argv).flatMap(
     (word) => /^-([a-z][\w-]*)/.exec(word)?.[1] ?? [],
   );
@@ -93,6 +93,7 @@ test.each(pages)(
 );
 
 const flagNames = new Set([
+  'help',
   ...Object.keys(agentFlags),
   ...completionNodes().flatMap(({ flags }) => flags.map(({ name }) => name)),
 ]);

@@ -14,3 +14,7 @@ export function sections<T>(marker: string, groups: Readonly<Record<string, T>>,
 }
 
 export const code = (text: string): string => `\`${text}\``;
+
+/** Separates the items with commas, and starts a new line after about 120 characters. */
+export const commaList = (items: readonly string[]): string =>
+  `${items.join(', ')}.`.replaceAll(/(.{120,}?,) /g, '$1\n');

@@ -1,26 +1,39 @@
-// Generates the table of metrics, and finds the metrics that the source records.
-import { metricHelp } from '../../../src/platform/metrics/metric-help.ts';
+// Generates the list of metrics, and finds the metrics that the source records.
+import { type MetricHelp, metricHelp } from '../../../src/platform/metrics/metric-help.ts';
 import { processMetrics } from '../../../src/platform/metrics/runtime.ts';
-import { code, sections, table } from './markdown.ts';
+import { code, commaList, sections } from './markdown.ts';
 import { captures, sourceText } from './source-text.ts';
 
-export const metricTable = sections('##', metricHelp, (metrics) =>
-  table(
-    ['Metric', 'Type', 'Unit', 'Labels', 'Description'],
-    Object.entries(metrics).map(([name, { type, unit, labels, text }]) => [
-      `${code(`consul_${name.replaceAll(/[.-]/g, '_')}`)}<br>${code(`consul.${name}`)}`,
-      type,
-      unit,
-      labels.map(code).join(', '),
-      text,
-    ]),
-  ),
-);
+const withLabels = (name: string, { labels }: MetricHelp): string =>
+  code(`consul.${name}${labels.length > 0 ? `{${labels.join(',')}}` : ''}`);
 
-export const processMetricTable = table(
-  ['Metric', 'Type', 'Description'],
-  processMetrics.map(({ name, type, help }) => [code(name), type, help]),
-);
+/** Any other unit is the thing that the description counts. */
+const shownUnits = new Set(['s', 'ms', 'ns', 'bytes']);
+
+function listItem([name, help]: readonly [string, MetricHelp]): string {
+  const { type, unit, text } = help;
+  return `- ${withLabels(name, help)} (${type}${shownUnits.has(unit) ? `, ${unit}` : ''}): ${text}`;
+}
+
+export const metricList = sections('##', metricHelp, (metrics) => {
+  const entries = Object.entries(metrics);
+  // The descriptions of the state store's metrics only repeat their names.
+  if (metrics !== metricHelp['State store']) return entries.map(listItem).join('\n');
+  const names = commaList(entries.map(([name, help]) => withLabels(name, help)));
+  return `These summaries have the time in ms to apply a log entry, first for all types and then for each:\n\n${names}`;
+});
+
+export const processMetricList = processMetrics
+  .map(({ name, type, help }) => `- ${code(name)} (${type}): ${help}`)
+  .join('\n');
+
+/** The name of each metric in every format that has it. The placeholders, such as `<rpc>`, are kept. */
+export const publishedMetricNames: readonly string[] = [
+  ...Object.values(metricHelp)
+    .flatMap((metrics) => Object.keys(metrics))
+    .flatMap((name) => [`consul.${name}`, `consul_${name.replaceAll(/[.-]/g, '_')}`]),
+  ...processMetrics.map(({ name }) => name),
+];
 
 const typeNames: Readonly<Record<string, string>> = {
   count: 'counter',

@@ -27,7 +27,8 @@ import { controlKeys } from '../../../src/host/registrator/labels/parse.ts';
 import { checkWords } from '../../../src/host/registrator/mapping/checks/requested-checks.ts';
 import { addressTable } from './address-table.ts';
 import { environmentNames, environmentTable } from './environment-table.ts';
-import { metricNames, metricTable, processMetricTable } from './metric-table.ts';
+import { code, commaList, table } from './markdown.ts';
+import { metricList, metricNames, processMetricList } from './metric-table.ts';
 import { routeNames, routeTable } from './route-table.ts';
 import { cliTables } from './cli-reference.ts';
 
@@ -52,16 +53,16 @@ const common = (path: string): string => path.replace(/^tls\.\w+/, 'tls.LISTENER
 
 type Rows = Readonly<Record<string, Key>>;
 
-const alternativeNames: Rows = Object.fromEntries(
-  keyRows.flatMap(([key, { spec, oldName, newerName }]) => [
-    ...(newerName ? [[newerName, { spec, help: `The newer name of \`${key}\`.` }] as const] : []),
-    ...(oldName ? [[oldName, { spec, help: `The old name of \`${key}\`.` }] as const] : []),
-  ]),
+/** The old and newer names of keys, each with the key that it stands for. */
+const alternativeNames = new Map(
+  keyRows.flatMap(([key, { oldName, newerName }]) =>
+    [oldName, newerName].flatMap((name) => (name === undefined ? [] : [[name, key] as const])),
+  ),
 );
 
 const registratorBlock: Key = {
   spec: agentKeys['registrator']!,
-  help: 'Configures container registration. See [Keys of the registrator](#keys-of-the-registrator).',
+  help: 'Configures [container registration](#keys-of-the-registrator).',
 };
 
 /** The keys of the agent, by their heading in the manual. */
@@ -79,17 +80,15 @@ const sections: Readonly<Record<string, Rows>> = {
   ACLs: aclKeys,
   'Services, checks and the service mesh': { ...serviceAndCheckKeys, registrator: registratorBlock },
   'Logging, metrics and process': loggingKeys,
-  'Alternative and deprecated names': alternativeNames,
-  'Consul Enterprise and unsupported features': { ...enterpriseKeys, ...unsafeKeys },
+  'Unsupported features': unsafeKeys,
 };
 
-/** Combines the schema of a service, check or watch with the descriptions of its keys. */
-function rowsOf(schema: Schema, help: Readonly<Record<string, string>>): Rows {
-  const specs = new Map(leavesOf(schema));
-  return Object.fromEntries(Object.entries(help).map(([path, text]) => [path, { spec: specs.get(path)!, help: text }]));
-}
+const describedKeys = (rows: Rows): string[] =>
+  Object.keys(rows).filter((key) => (rows[key]!.help ?? rows[key]!.describedWith) !== undefined);
 
-const describedKeys = (rows: Rows): string[] => Object.keys(rows).filter((key) => rows[key]!.help !== undefined);
+/** Returns the keys in the help of a service, check or watch, whose entries list them with commas. */
+const keysIn = (help: Readonly<Record<string, string>>): string[] =>
+  Object.keys(help).flatMap((paths) => paths.split(', '));
 
 const typeNames: Readonly<Record<string, string>> = {
   bool: 'boolean',
@@ -120,17 +119,41 @@ const flagOfKey = new Map(
 
 const cell = (text: string): string => text.replaceAll('|', '\\|');
 
+function defaultOrType({ spec, default: preset = '' }: Key): string {
+  const showsType = preset === '' || preset === Infinity || typeof preset === 'object';
+  return showsType ? typeOf(spec) : code(JSON.stringify(preset));
+}
+
+/** Keys with the same description share a row. */
 function keyTable(keys: Rows, prefix = ''): string {
-  const rows = describedKeys(keys).map((path) => {
-    const { spec, help, default: preset = '', dev, reloadable } = keys[path]!;
-    const flag = flagOfKey.get(prefix + path);
-    const showsType = preset === '' || preset === Infinity || typeof preset === 'object';
-    const value = showsType ? typeOf(spec) : `\`${JSON.stringify(preset)}\``;
-    const devNote = dev === undefined ? '' : ` With \`-dev\`, the default is \`${JSON.stringify(dev)}\`.`;
-    const text = `${help}${devNote}${reloadable ? ' Reloadable.' : ''}`;
-    return `| \`${path}\`${flag === undefined ? '' : `<br>\`-${flag}\``} | ${value} | ${cell(text)} |`;
+  const byDescription = Map.groupBy(describedKeys(keys), (path) => {
+    const { describedWith = path, dev, reloadable } = keys[path]!;
+    const devNote = dev === undefined ? '' : ` With \`-dev\`: ${code(JSON.stringify(dev))}.`;
+    return `${keys[describedWith]!.help}${devNote}${reloadable ? ' Reloadable.' : ''}`;
   });
-  return ['| Key and flag | Default or type | Description |', '| --- | --- | --- |', ...rows].join('\n');
+  const rows = [...byDescription].map(([description, paths]) => {
+    const names = paths.flatMap((path) => {
+      const flag = flagOfKey.get(prefix + path);
+      return flag === undefined ? [path] : [path, `-${flag}`];
+    });
+    const values = paths.map((path) => defaultOrType(keys[path]!));
+    const shown = new Set(values).size === 1 ? values.slice(0, 1) : values;
+    return [names.map(code).join('<br>'), shown.filter(Boolean).join('<br>'), description];
+  });
+  return table(['Key', 'Default or type', 'Description'], rows);
+}
+
+/** Lists the keys of a service, check or watch, with every type other than a string. */
+function definitionTable(schema: Schema, help: Readonly<Record<string, string>>): string {
+  const specs = new Map(leavesOf(schema));
+  const withType = (path: string): string => {
+    const type = typeOf(specs.get(path)!);
+    return type === '' || type === 'string' ? code(path) : `${code(path)} (${type})`;
+  };
+  return table(
+    ['Key', 'Description'],
+    Object.entries(help).map(([paths, text]) => [paths.split(', ').map(withType).join('<br>'), text]),
+  );
 }
 
 function labelTable(help: Readonly<Record<string, string>>): string {
@@ -163,22 +186,19 @@ const checkOptions = {
   ),
 };
 
-const documented = new Set(Object.values(sections).flatMap(describedKeys));
+const documented = new Set([...Object.values(sections).flatMap(describedKeys), ...alternativeNames.keys()]);
 /** The keys and blocks that have no effect, except those that other tables document. */
-const ineffective = new Map(
-  keyRows.flatMap(([path, { noEffect }]) =>
-    noEffect === undefined || documented.has(common(path)) ? [] : [[common(path), noEffect] as const],
-  ),
+const ineffective = new Set(
+  keyRows
+    .filter(([path, { noEffect }]) => noEffect !== undefined || path in enterpriseKeys)
+    .map(([path]) => common(path))
+    .filter((path) => !documented.has(path)),
 );
 const isIneffective = (path: string): boolean =>
-  [...ineffective.keys()].some((key) => path === key || path.startsWith(`${key}.`));
+  [...ineffective].some((key) => path === key || path.startsWith(`${key}.`));
 
-const ineffectiveTable = (): string =>
-  [
-    '| Key | Reason or alternative |',
-    '| --- | --- |',
-    ...[...ineffective].map(([path, reason]) => `| \`${path}\` | ${cell(reason)} |`),
-  ].join('\n');
+/** Every key of the agent that the manual names. */
+export const agentKeyNames: readonly string[] = [...documented, ...ineffective];
 
 /** The generated tables, by the name of their marker in the manual. */
 export const tables: Readonly<Record<string, string>> = {
@@ -186,15 +206,16 @@ export const tables: Readonly<Record<string, string>> = {
     .map(([title, rows]) => `### ${title}\n\n${keyTable(rows)}`)
     .join('\n\n'),
   'registrator keys': keyTable(registratorKeys, 'registrator.'),
-  'service keys': keyTable(rowsOf(serviceKeys, serviceKeyHelp)),
-  'check keys': keyTable(rowsOf(checkKeys, checkKeyHelp)),
-  'watch keys': keyTable(rowsOf(watchKeys, watchKeyHelp)),
-  'keys without effect': ineffectiveTable(),
+  'service keys': definitionTable(serviceKeys, serviceKeyHelp),
+  'check keys': definitionTable(checkKeys, checkKeyHelp),
+  'watch keys': definitionTable(watchKeys, watchKeyHelp),
+  'alternative names': commaList([...alternativeNames].map(([name, key]) => `${code(name)} (${code(key)})`)),
+  'keys without effect': commaList([...ineffective].sort().map(code)),
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
   'check options': labelTable(checkOptions),
-  metrics: metricTable,
-  'process metrics': processMetricTable,
+  metrics: metricList,
+  'process metrics': processMetricList,
   'environment variables': environmentTable,
   'address sources': addressTable,
   'http routes': routeTable,
@@ -212,9 +233,9 @@ export const sourceAndManualNames: Readonly<
     [...documented],
   ],
   'registrator keys': [Object.keys(registratorKeys), describedKeys(registratorKeys)],
-  'service keys': [leavesOf(serviceKeys).map(([path]) => path), Object.keys(serviceKeyHelp)],
+  'service keys': [leavesOf(serviceKeys).map(([path]) => path), keysIn(serviceKeyHelp)],
   'check keys': [Object.keys(checkKeys), Object.keys(checkKeyHelp)],
-  'watch keys': [leavesOf(watchKeys).map(([path]) => path), Object.keys(watchKeyHelp)],
+  'watch keys': [leavesOf(watchKeys).map(([path]) => path), keysIn(watchKeyHelp)],
   'metrics (src/platform/metrics/metric-help.ts)': metricNames,
   'environment variables (src/base/config/schema/environment-help.ts)': environmentNames,
   'HTTP routes (src/http/routes/route-table.ts)': routeNames,
@@ -246,6 +267,6 @@ export const keyNames: ReadonlySet<string> = new Set(
     ...Object.keys(agentKeys),
     ...Object.values(sourceAndManualNames).flatMap(([source]) => source),
     ...Object.keys(inBlock('registrator', registratorKeys)),
-    ...ineffective.keys(),
+    ...ineffective,
   ].flatMap((path) => path.split('.').map((_, from, parts) => parts.slice(from).join('.'))),
 );

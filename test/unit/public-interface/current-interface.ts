@@ -3,8 +3,9 @@ import { commands, internalCommands } from '../../../src/cli/command-table.ts';
 import { readinessWords } from '../../../src/cli/shared/containers/readiness.ts';
 import { problemKinds } from '../../../src/base/interfaces/index.ts';
 import { findingCodes } from '../../../src/views/findings/finding-codes.ts';
+import { publishedMetricNames } from '../docs/metric-table.ts';
 import { captures, sourceText, textOf } from '../docs/source-text.ts';
-import { sourceAndManualNames, tables } from '../docs/tables.ts';
+import { agentKeyNames, sourceAndManualNames, tables } from '../docs/tables.ts';
 import { parametersOf } from './route-parameters.ts';
 import { scriptPhrases } from './script-phrases.ts';
 
@@ -14,7 +15,7 @@ function firstColumnOf(...names: readonly string[]): string[] {
   return cells.flatMap((cell) => captures(cell, /`([^`]+)`/g));
 }
 
-const keysOf = (...names: readonly string[]): string[] => firstColumnOf(...names).filter((key) => !key.startsWith('-'));
+const keysOf = (name: string): string[] => firstColumnOf(name).filter((key) => !key.startsWith('-'));
 
 /** Returns the names in a top-level section of the CloudFormation template. */
 function templateNamesOf(section: string): string[] {
@@ -44,13 +45,13 @@ export async function currentInterface(): Promise<string[]> {
     environment: firstColumnOf('environment variables'),
     finding: findingCodes,
     flag: allCommands.flatMap(({ name, flags }) => flags.map((flag) => `${name} -${flag.name}`)),
-    key: keysOf('agent keys', 'keys without effect'),
+    key: agentKeyNames,
     'key-of-check': keysOf('check keys'),
     'key-of-registrator': keysOf('registrator keys'),
     'key-of-service': keysOf('service keys'),
     'key-of-watch': keysOf('watch keys'),
     label: firstColumnOf('labels', 'check labels', 'check options').map((label) => label.split('=')[0]!),
-    metric: firstColumnOf('metrics', 'process metrics'),
+    metric: publishedMetricNames,
     // This list also has the parameters that a route reads only for some results, such as `raw` for an existing key.
     parameter: captures(sourceText, /\bquery\.(?:get|has|isEnabled|all|bytes)\('([\w-]+)'\)/g),
     phrase: await scriptPhrases(),

@@ -52,7 +52,7 @@ const clusterPortRange: Key<string, ReturnType<typeof toPortRange>, 'clusterPort
   default: '56000-60999',
   empty: 'unset',
   convert: toPortRange,
-  help: 'The host ports from which the agent assigns cluster ports to containers. Firewalls between the hosts must allow them.',
+  help: 'The host ports for cluster ports. Firewalls between the hosts must allow them.',
 };
 
 export const connectByNameKeys = {
@@ -63,18 +63,18 @@ export const connectByNameKeys = {
     default: '198.18.0.0/15',
     empty: 'unset',
     convert: requireRange,
-    help: 'The network from which virtual addresses are taken. The host must not use it otherwise.',
+    help: 'The network of the virtual addresses. The host must not use it otherwise.',
   }),
   'virtual_addresses.max_names': int('virtualAddresses.namesMax', {
     default: 4096,
     zero: 'error',
     negative: 'error',
     max: 65_536,
-    help: 'The maximum number of names that have a virtual address on this host. At the limit, a new name replaces the longest unused one without instances.',
+    help: 'The maximum number of names on this host. Beyond it, a new name replaces the longest unused one without instances.',
   }),
   'virtual_addresses.retries': bool('virtualAddresses.retries', {
     default: true,
-    help: 'Lets the kernel send a connection to another instance if the first one refuses it or does not answer.',
+    help: 'Tries another instance if the first refuses a connection or does not answer.',
   }),
   'virtual_addresses.last_resort': bool('virtualAddresses.usesLastResort', {
     default: true,
@@ -83,14 +83,14 @@ export const connectByNameKeys = {
   'cluster_ports.range': clusterPortRange,
   'cluster_ports.allowed_networks': list('clusterPorts.allowedNetworks', {
     convert: toIpv4Networks,
-    help: "The IPv4 networks that may connect to this host's cluster ports, in addition to the members of the datacenter.",
+    help: "The IPv4 networks that may connect to them, besides the datacenter's members.",
   }),
   'cluster_ports.docker_accepts_mark': bool('clusterPorts.dockerAcceptsMark', {
     help: "Declares that Docker accepts packets with the mark `0x1000000`. Set it with Docker's nftables backend and `bridge-accept-fwmark`. With iptables, it applies only if the agent cannot add its rule to `DOCKER-USER`.",
   }),
   'cluster_ports.iptables_match': choice('clusterPorts.iptablesMatch', ['auto', 'label', 'mark'], {
     default: 'auto',
-    help: "What the agent's iptables rule matches: the conntrack `label` or the packet `mark`. Set `mark` if the host's own `iptables` lacks the extension connlabel. `auto` selects the mark on Alpine Linux, and otherwise the label. A kernel without the module xt_connlabel always gets the mark.",
+    help: "What the iptables rule matches: the conntrack `label`, or the packet `mark` if the host's `iptables` lacks connlabel. `auto` selects the label, except on Alpine Linux. A kernel without xt_connlabel always gets the mark.",
   }),
   container_dns: bool('containerDns', {
     help: "Serves DNS to the host and its containers on port 53 of the default bridge's gateway. An agent on a bridge must publish that port. Other names go to `recursors`, or else to the host's resolvers.",

@@ -13,8 +13,10 @@ export const countMax = Number.MAX_SAFE_INTEGER;
 
 /** The properties that a row can have. `Given` is the type of the value in a configuration file. */
 interface Options<Given, Value> extends SpecialValues {
-  /** The description in the manual. Only a key with `noEffect` has none. */
+  /** The description in the manual. A key without effect needs none. */
   readonly help?: string;
+  /** Replaces `help` with the name of the key whose row in the manual also describes this one. */
+  readonly describedWith?: string;
   /** If it is omitted, a boolean is false, a number or duration is zero, and a string, list or map is empty. */
   readonly default?: Given;
   /** The default with `-dev`. */

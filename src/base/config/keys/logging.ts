@@ -6,10 +6,10 @@ export const loggingKeys = {
     default: 'INFO',
     empty: 'unset',
     reloadable: true,
-    help: 'The log level: `trace`, `debug`, `info`, `warn` or `error`.',
+    help: '`trace`, `debug`, `info`, `warn` or `error`.',
   }),
-  log_json: bool('log.json', { help: 'Writes the log as one JSON object per line.' }),
-  log_file: text('log.file', { help: 'A file to write the log to, in addition to standard output.' }),
+  log_json: bool('log.json', { help: 'Logs one JSON object per line.' }),
+  log_file: text('log.file', { help: 'A file for the log, besides standard output.' }),
   log_rotate_duration: duration('log.rotateDurationMs', {
     default: '24h',
     zero: 'default',
@@ -18,19 +18,19 @@ export const loggingKeys = {
   }),
   log_rotate_bytes: int('log.rotateBytes', {
     default: 0,
-    help: 'The size at which the log file is rotated, in bytes. 0 means unlimited.',
+    help: 'The size at which it is rotated. 0 means unlimited.',
   }),
   log_rotate_max_files: int('log.rotateMaxFiles', {
     default: 0,
-    help: 'The number of rotated log files to keep. 0 keeps all.',
+    help: 'The rotated files to keep. 0 keeps all.',
   }),
-  pid_file: text('pidFile', { help: 'A file to write the process ID to.' }),
+  pid_file: text('pidFile', { help: 'A file for the process ID.' }),
   disable_update_check: bool('disableUpdateCheck', {
     dev: true,
-    help: 'Has no effect, because the agent never checks for updates.',
+    help: 'The agent never checks for updates.',
   }),
   disable_anonymous_signature: noField('bool', {
-    help: 'Has no effect, because the agent never sends an anonymous signature.',
+    help: 'Has no effect.',
   }),
   'telemetry.prometheus_retention_time': computed('telemetry.prometheusRetentionMs', 'string', {
     help: 'How long idle metrics are retained. A value above 0 enables `/v1/agent/metrics?format=prometheus`. Default: `10m` with the registrator or a cluster secret, and otherwise `0s`.',
@@ -40,7 +40,7 @@ export const loggingKeys = {
     help: 'The prefix of every metric name.',
   }),
   'telemetry.disable_hostname': bool('telemetry.disableHostname', {
-    help: 'Omits the host name from the names of gauges. Otherwise Prometheus receives each gauge under both names.',
+    help: 'Omits the host name from the names of gauges.',
   }),
   'telemetry.filter_default': bool('telemetry.filterDefault', {
     default: true,
@@ -50,15 +50,15 @@ export const loggingKeys = {
     help: 'The metric name prefixes to keep (`"+consul.dns"`) or drop (`"-consul.http"`).',
   }),
   'telemetry.statsd_address': text('telemetry.statsdAddress', {
-    help: 'The address of a statsd server to send metrics to.',
+    help: 'The statsd, statsite or DogStatsD server that receives the metrics.',
   }),
   'telemetry.statsite_address': text('telemetry.statsiteAddress', {
-    help: 'The address of a statsite server to send metrics to.',
+    describedWith: 'telemetry.statsd_address',
   }),
   'telemetry.dogstatsd_addr': text('telemetry.dogstatsdAddress', {
-    help: 'The address of a DogStatsD server to send metrics to.',
+    describedWith: 'telemetry.statsd_address',
   }),
   'telemetry.dogstatsd_tags': list('telemetry.dogstatsdTags', {
-    help: 'Tags that are added to the metrics sent to DogStatsD.',
+    help: 'Additional tags for DogStatsD.',
   }),
 };
