@@ -20,9 +20,8 @@ import { BridgeCluster } from './support/bridge-cluster.ts';
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
 const timeout = 400_000;
 
-const containerGuide = readFileSync(join(repository, 'docs/guides/containers.md'), 'utf8');
-const releaseRecipe = commandBlocks(containerGuide).find(({ code }) => code.includes('release()'))!.code;
-const cliFunction = /`(portolan\(\) \{.*?\})`/.exec(containerGuide)![1]!;
+const releaseRecipe = commandBlocks(proxyGuide).find(({ code }) => code.includes('release()'))!.code;
+const cliFunction = /`(portolan\(\) \{.*?\})`/.exec(proxyGuide)![1]!;
 const runCommand = commandBlocks(proxyGuide)[0]!.code;
 
 /** The replicas on each host. The proxies run on the first. */

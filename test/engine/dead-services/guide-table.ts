@@ -21,8 +21,8 @@ const placementsOfCell: Readonly<Record<string, readonly Placement[]>> = {
   No: [],
 };
 
-const guide = readFileSync(join(repository, 'docs/guides/containers.md'), 'utf8');
-const section = guide.split('### Which check notices which failure\n')[1]!.split('\n#')[0]!;
+const guide = readFileSync(join(repository, 'docs/guides/checks.md'), 'utf8');
+const section = guide.split('## Which check notices which failure\n')[1]!.split('\n#')[0]!;
 const [header, , ...rows] = section
   .split('\n')
   .filter((line) => line.startsWith('|'))

@@ -9,9 +9,9 @@ export const labelHelp: Readonly<Record<string, string>> = {
     'Sets the service name. `a,b` registers two services. If the container has several ports, a name that is not specific to one port gets the suffix `-PORT`.',
   'SERVICE_ALIAS=db': 'Registers a second name that mirrors the health of the main service.',
   'SERVICE_SHARED_NAME=true':
-    'Declares that several Compose projects or ECS clusters use the name on purpose, as in a blue-green deployment. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
+    'Declares that several Compose projects or ECS clusters share the name on purpose. The warning ends when all instances have this label.',
   'SERVICE_SEPARATE_VOLUMES=true':
-    'Declares that each instance has its own writable volumes on purpose, as the members of a replicated store do. Without it, `ps` and `doctor` warn about such instances, and `deploy` refuses to add one. ECS tasks need no such label.',
+    'Declares that each instance has its own writable volumes on purpose, as in a replicated store. Without it, `ps` warns, and `deploy` refuses to add an instance.',
   'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
   'SERVICE_TAGS=a,b': 'Sets the tags, separated by commas. Write `\\,` for a literal comma.',
   'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
@@ -24,8 +24,7 @@ export const labelHelp: Readonly<Record<string, string>> = {
     'Selects the network whose container address is used. Compose network names work without the project prefix.',
   'SERVICE_REGISTER=true':
     'Registers the container even if it has no port, is a one-off container of `docker compose run`, or is managed by Nomad.',
-  'SERVICE_DRAIN_ON_STOP=false':
-    'Keeps the services healthy between the stop signal and the exit of the container. It overrides `registrator.drain_on_stop`, and it cannot be limited to one port.',
+  'SERVICE_DRAIN_ON_STOP=false': "Keeps all the container's services healthy between its stop signal and its exit.",
   'SERVICE_WEIGHTS_PASSING=5, SERVICE_WEIGHTS_WARNING=1':
     'Set the weight in DNS responses while the service is passing or has a warning.',
   'SERVICE_ENABLE_TAG_OVERRIDE=true':
@@ -36,9 +35,9 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_PUBLISH_ENV=SERVICE_REGION,SERVICE_URL':
     'Publishes these environment variables as [metadata](#metadata-and-secrets), even if they look like secrets. Works only as a label.',
   'SERVICE_CLUSTER_PORTS=5432,9187':
-    "Only for the optional [calls by name](calls-by-name.md), with `-virtual-addresses`. Opens these TCP ports to the members of the datacenter and their containers, without publishing them. Each is registered with the host's address and a [cluster port](calls-by-name.md#cluster-ports). A port that is also published on another number stays registered with that number, but calls by name use its cluster port. In Compose, the default name becomes `PROJECT-SERVICE`.",
+    'For the optional calls by name: opens these TCP ports to the datacenter as [cluster ports](calls-by-name.md#cluster-ports), without publishing them.',
   'SERVICE_CLUSTER_PORTS=5432/private':
-    "Opens a [private port](calls-by-name.md#private-ports). It accepts calls by name only from the hosts' own programs, and from containers on a network with the same name as one of this container's.",
+    'Opens a [private port](calls-by-name.md#private-ports), which only the hosts and the containers on a network of the same name can call.',
   'any other, SERVICE_REGION=eu':
     "Adds an entry to the service's metadata. An environment variable must be listed in `SERVICE_PUBLISH_ENV`.",
 };
