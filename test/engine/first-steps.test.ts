@@ -285,7 +285,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   });
 
   test('the tutorial of calls by name calls the healthy replicas by their short and full names', async () => {
-    const tutorial = readPage('docs/tutorial.md');
+    const tutorial = readPage('docs/optional/calls-by-name.md').split('\n## Tutorial\n')[1]!.split('\n## ')[0]!;
     await machine.sh(
       'mkdir tutorial; printf %s "$1" >tutorial/compose.yaml',
       /```yaml\n([^]*?)```/.exec(tutorial)![1]!,
