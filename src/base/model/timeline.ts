@@ -64,7 +64,10 @@ export interface TimelineEvent {
   readonly exitCode?: number;
   /** Why the container has exited. */
   readonly cause?: ExitCause;
-  /** Set for an exit that this process has not seen, and for the restart after it. It can be older than the events before it. */
+  /**
+   * Set for an exit that this process has not seen, and for the restart after it. It can be older than the events before
+   * it. If the container runs again, the exit can lack `exitCode` and `cause`.
+   */
   readonly isRecovered?: true;
   /** Set for an exit in a restart loop: the time of the loop's first exit, and the number of its exits so far. */
   readonly restartLoop?: { readonly since: number; readonly exits: number };

@@ -3,26 +3,41 @@ import { routes } from '../../../src/http/routes/route-table.ts';
 import type { Permission } from '../../../src/cluster/server/index.ts';
 import { code, sections, table } from './markdown.ts';
 
+/** The scopes that the page states once, above the tables, because they only name the object of the request. */
+const impliedScopes = new Set([
+  '',
+  'this agent',
+  'this node',
+  'the service',
+  'the node',
+  'each name',
+  'each instance',
+  "the event's name",
+  "the session's node",
+  "the check's node and service",
+  "the check's service, or this node for a node check",
+]);
+
 function describePermission(permission: Permission): string {
   if (permission.kind === 'public') return 'None';
   if (permission.kind === 'credential') return `None; authenticated by ${permission.credential}`;
   const { kind, rights, scope } = permission;
-  return `${kind === 'filtered' ? 'Filtered by ' : ''}${rights.map(code).join(', ')}${scope === '' ? '' : ` (${scope})`}`;
+  return `${kind === 'filtered' ? 'Filtered by ' : ''}${rights.map(code).join(', ')}${impliedScopes.has(scope) ? '' : ` (${scope})`}`;
 }
 
-const bySection = Object.fromEntries(
-  routes.map(({ section }) => [section, routes.filter((route) => route.section === section)]),
-);
+/** Returns one row for each group of routes that have the same description and permission. */
+function rowsOf(section: typeof routes): string[][] {
+  const groups = Map.groupBy(section, (route) => `${route.description}\n${describePermission(route.permission)}`);
+  return [...groups].map(([cells, group]) => [
+    group.map(({ method, pattern, suffix }) => code(`${method} ${pattern}${suffix}`)).join(', '),
+    ...cells.split('\n'),
+  ]);
+}
+
+const bySection = Object.fromEntries(Map.groupBy(routes, ({ section }) => section));
 
 export const routeTable = sections('###', bySection, (section) =>
-  table(
-    ['Endpoint', 'Description', 'Permission'],
-    section.map(({ method, pattern, suffix, description, permission }) => [
-      code(`${method} ${pattern}${suffix}`),
-      description,
-      describePermission(permission),
-    ]),
-  ),
+  table(['Endpoint', 'Description', 'Permission'], rowsOf(section)),
 );
 
 const nameOf = ({ method, pattern }: (typeof routes)[number]): string => `${method} ${pattern}`;
