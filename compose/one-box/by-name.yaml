@@ -1,5 +1,5 @@
 # Shows calls by name on one machine: an agent with its web UI, three replicas that publish no port, and a caller that
-# never retries. The README runs it from the repository's root:
+# never retries. Run it from the repository's root:
 #
 #   docker compose -f compose/one-box/by-name.yaml up --build
 #   docker kill demo-shop-1

@@ -37,8 +37,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
   const readme = commandBlocks(readPage('README.md'))
     .filter(({ mark }) => mark !== 'not run')
     .map(({ code }) => code.trim());
-  const start = commandsOf('README.md', 'Calls by name (Linux)')[0]!;
-  const remove = readme.find((block) => block.includes('virtual-addresses remove'))!;
+  const byName = commandsOf('docs/optional/calls-by-name.md', 'A ready-made example');
+  const start = byName[0]!;
+  const remove = byName.find((block) => block.includes('virtual-addresses remove'))!;
   const [startPlainAgent] = commandsOf('docs/installation.md', 'Container image');
   const [startWithCompose, startWithRun] = commandsOf('docs/installation.md', 'Optional: calls by name');
   let directory: string;
@@ -199,9 +200,9 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);
   }
 
-  test("the README's blocks work in order, and no example affects another", async () => {
+  test("the blocks of the README and of the example for calls by name work in order, and none affects another", async () => {
     onTestFinished(removeExamples, timeout);
-    const blocks = [...readme];
+    const blocks = [...readme, ...byName];
     const next = (): string => blocks.shift()!;
     await followNpmStart(next());
     await followRegistration(next());
