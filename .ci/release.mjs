@@ -1,7 +1,7 @@
 // Builds the npm package, its SBOM and their checksums into release/: node .ci/release.mjs [VERSION]
 //
 // A given version must be that of package.json. The script changes no tracked file and publishes nothing, so it can be
-// repeated. The workflow of a release tag runs it after all tiers have passed (docs/testing.md).
+// repeated. The workflow of a release tag runs it after all tiers have passed (.github/testing.md).
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {

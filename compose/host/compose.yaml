@@ -1,4 +1,4 @@
-# Runs the agent of one production host. `portolan host` installs it over SSH (docs/tutorial-cluster.md). To start it
+# Runs the agent of one production host. `portolan host` installs it over SSH (docs/optional/hosts.md). To start it
 # yourself, put the host's secret next to this file as cluster.secret. With server.secret, the agent is a server, and
 # with any other secret a client agent.
 #

@@ -1,4 +1,4 @@
-# The application of docs/tutorial-cluster.md. `portolan deploy` spreads it over three hosts, and
+# The application of docs/optional/hosts.md. `portolan deploy` spreads it over three hosts, and
 # `docker compose up` runs it on one machine.
 name: shop
 x-portolan: { hosts: 10.0.0.11 } # A service without x-hosts runs here.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Chooses the address of a host's agent for cluster.sh, which sources this file. docs/guides/workstation.md has the rules.
+# Chooses the address of a host's agent for cluster.sh, which sources this file. docs/optional/hosts.md has the rules.
 
 # This comment marks the lines of a host's .env that the script has chosen.
 address_mark='# chosen by cluster.sh'
@@ -116,7 +116,7 @@ choose_address() {
   fi
 
   say "$host: the other hosts reach it at $address"
-  is_private "$address" || say "$host: that address is public, and calls are not encrypted. See docs/guides/private-network.md."
+  is_private "$address" || say "$host: that address is public, and calls are not encrypted. See docs/guides/network.md."
   # Behind NAT, the agent listens on the address to which the router forwards. A private address that is only missing
   # must not make it listen on a public one.
   if is_own_address "$host" "$address" || ! { is_private "$source" || is_forwarded "$address" "$installed"; }; then source=$address; fi

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The command `cli` of cluster.sh, which sources this file. docs/guides/workstation.md describes it.
+# The command `cli` of cluster.sh, which sources this file. docs/optional/hosts.md describes it.
 #
 # Root on a host can read every token that the host receives. A client agent therefore gets deploy.token, or, for a command
 # that changes the agent itself, a temporary token that permits nothing on other nodes.

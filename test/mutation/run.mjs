@@ -1,5 +1,5 @@
 // Lists the one-line faults that given tests do not detect: `node test/mutation/run.mjs SOURCE... TEST...`. Each argument
-// is a path prefix below src/ or test/. The faults exist only in memory. See "Mutation testing" in docs/testing.md.
+// is a path prefix below src/ or test/. The faults exist only in memory. See "Mutation testing" in .github/testing.md.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';

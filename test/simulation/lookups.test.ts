@@ -1,5 +1,5 @@
 // Simulates lookups on three servers and three clients under random faults, and checks the rules in
-// docs/architecture.md against the committed writes. Two of five seeds run with ACLs. It omits gossip and the HTTP
+// .github/architecture.md against the committed writes. Two of five seeds run with ACLs. It omits gossip and the HTTP
 // response cache, and checks rule 2 only on clients.
 // PORTOLAN_SEEDS=10000 runs that many seeds, and PORTOLAN_SEED=n replays one.
 import { expect, test } from 'vitest';

@@ -483,7 +483,7 @@ const sections = {
     '/v1/internal/ui/probe-record': {
       GET: [
         requires('agent:read', 'the node'),
-        'Returns how far a [test connection](../operations/troubleshooting.md#how-far-a-call-came) from `source-port` to `port` has come on `node`.',
+        'Returns how far a [test connection](../operations/troubleshooting.md#a-call-fails) from `source-port` to `port` has come on `node`.',
       ],
     },
     '/v1/internal/ui/listeners': {

@@ -1,6 +1,6 @@
 /**
  * Runs the marker test with new seeds, and prints each history that fails. Some of those are false
- * alarms, so it is not a test of any tier, and no release waits for it. See "The nightly run" in docs/testing.md.
+ * alarms, so it is not a test of any tier, and no release waits for it. See "The nightly run" in .github/testing.md.
  */
 import { loadPrograms } from '../../helpers/deployment-model/programs.ts';
 import { randomHistory } from '../../helpers/markers/history.ts';

@@ -119,7 +119,7 @@ export const serverKeys = {
   }),
   'performance.resident_check_shell': bool('performance.residentCheckShell', {
     reloadable: true,
-    help: 'Runs command checks through [one shell that stays in the container](../guides/containers.md#the-cost-of-checks), which saves CPU time. The secrets from `cluster init` turn it on.',
+    help: 'Runs command checks through [one shell that stays in the container](../guides/checks.md#the-resident-shell), which saves CPU time. The secrets from `cluster init` turn it on.',
   }),
   'performance.service_view': bool('performance.serviceView', {
     default: true,

@@ -57,7 +57,7 @@ const clusterPortRange: Key<string, ReturnType<typeof toPortRange>, 'clusterPort
 
 export const connectByNameKeys = {
   'virtual_addresses.enabled': bool('virtualAddresses.enabled', {
-    help: 'Resolves `NAME.virtual.consul` to a stable address, from which the kernel [forwards TCP connections](../guides/connect-by-name.md) to healthy instances.',
+    help: 'Resolves `NAME.virtual.consul` to a stable address, from which the kernel [forwards TCP connections](../optional/calls-by-name.md) to healthy instances.',
   }),
   'virtual_addresses.range': text('virtualAddresses.range', {
     default: '198.18.0.0/15',

@@ -35,9 +35,9 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_PUBLISH_ENV=SERVICE_REGION,SERVICE_URL':
     'Publishes these environment variables as [metadata](#metadata-and-secrets), even if they look like secrets. Works only as a label.',
   'SERVICE_CLUSTER_PORTS=5432,9187':
-    'For the optional calls by name: opens these TCP ports to the datacenter as [cluster ports](calls-by-name.md#cluster-ports), without publishing them.',
+    'For the optional calls by name: opens these TCP ports to the datacenter as [cluster ports](../optional/calls-by-name.md#cluster-ports), without publishing them.',
   'SERVICE_CLUSTER_PORTS=5432/private':
-    'Opens a [private port](calls-by-name.md#private-ports), which only the hosts and the containers on a network of the same name can call.',
+    'Opens a [private port](../optional/calls-by-name.md#private-ports), which only the hosts and the containers on a network of the same name can call.',
   'any other, SERVICE_REGION=eu':
     "Adds an entry to the service's metadata. An environment variable must be listed in `SERVICE_PUBLISH_ENV`.",
 };
@@ -46,7 +46,7 @@ export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_HTTP=/health, SERVICE_CHECK_HTTPS=/health':
     'Request this path. A 2xx response is passing, and 429 is a warning.',
   'SERVICE_CHECK_TCP=true':
-    'Passes if the port accepts TCP connections. `false` opts out of the [wait for the port](registration.md#the-wait-for-a-port) and of `registrator.default_check`.',
+    'Passes if the port accepts TCP connections. `false` opts out of the [wait for the port](../guides/containers.md#the-wait-for-a-port) and of `registrator.default_check`.',
   'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
   'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':

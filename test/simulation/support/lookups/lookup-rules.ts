@@ -1,4 +1,4 @@
-// Checks the lookups of one agent process against the rules in docs/architecture.md.
+// Checks the lookups of one agent process against the rules in .github/architecture.md.
 import type { Agent } from './agents.ts';
 import type { CatalogHistory, Service } from './catalog-history.ts';
 import type { LookupResult } from './lookup-apis.ts';
