@@ -49,6 +49,28 @@ test('the warnings about auto_config name the consequence and the remedy', () =>
   expect(load('auto_config { enabled = false authorization { enabled = false } }').warnings).toEqual([]);
 });
 
+describe('a client with auto_config', () => {
+  const loadClient = (own: string): LoadedConfig => {
+    const text = `data_dir = "/d" ca_file = "ca.pem" verify_outgoing = true auto_config { enabled = true } ${own}`;
+    const files = [{ path: 'a.hcl', text, format: 'hcl' as const }];
+    return loadConfig({ flags: {}, files, host: { hostname: 'box', interfaces: [] } });
+  };
+
+  test.each(['', 'retry_join = ["10.0.0.1"]'])('is rejected without security settings of its own: %j', (own) => {
+    expect(() => loadClient(own)).toThrow(/^auto_config is not supported, .* Set acl, encrypt, retry_join/);
+  });
+
+  test.each([
+    'acl { enabled = true }',
+    'encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="',
+    'auto_encrypt { tls = true }',
+    'cert_file = "c.pem" key_file = "k.pem"',
+    'tls { defaults { cert_file = "c.pem" key_file = "k.pem" } }',
+  ])('gets only a warning with %s', (own) => {
+    expect(loadClient(own).warnings).toContainEqual(expect.stringContaining('no effect in this version: auto_config'));
+  });
+});
+
 test('the flag -read-replica is accepted with a warning', () => {
   expect(load([], '-read-replica').warnings).toEqual([expect.stringContaining('"read_replica"')]);
 });
