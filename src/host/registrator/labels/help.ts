@@ -9,7 +9,7 @@ export const labelHelp: Readonly<Record<string, string>> = {
     'Sets the service name. `a,b` registers two services. If the container has several ports, a name that is not specific to one port gets the suffix `-PORT`.',
   'SERVICE_ALIAS=db': 'Registers a second name that mirrors the health of the main service.',
   'SERVICE_SHARED_NAME=true':
-    'Declares that several Compose projects or ECS clusters share the name on purpose. The warning ends when all instances have this label.',
+    'Declares that several Compose projects or ECS clusters share the name on purpose. `ps` and `doctor` warn about a shared name unless all its instances have this label.',
   'SERVICE_SEPARATE_VOLUMES=true':
     'Declares that each instance has its own writable volumes on purpose, as in a replicated store. Without it, `ps` warns, and `deploy` refuses to add an instance.',
   'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
