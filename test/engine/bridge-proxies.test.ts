@@ -174,6 +174,17 @@ describeWith('proxies on a bridge cluster', findProxyPrograms(), (programs) => {
     await untilBalanced('2', 4);
   });
 
+  test.skipIf(skip)('a release starts no second container on a writable volume', { timeout }, async () => {
+    const host = cluster.hosts[0]!;
+    const web = { image: 'busybox', command: 'sleep 1000', init: true, volumes: ['data:/data'] };
+    const file = JSON.stringify({ name: 'database', services: { web }, volumes: { data: {} } });
+    await host.sh('mkdir database; cd database; echo "$1" >compose.yaml; docker compose up -d 2>&1', file);
+    const before = await host.docker('ps', '-aq');
+    expect(await release(host, '3', `cd database\n${cliFunction}`)).toMatch(/database_data[^]*Refused[^]*refused$/);
+    expect(await host.docker('ps', '-aq')).toBe(before);
+    await host.sh('cd database; docker compose down --volumes 2>&1');
+  });
+
   test.skipIf(skip)('no request fails while the agents are replaced', { timeout }, async () => {
     const results = await during(async () => {
       for (const host of cluster.hosts) await cluster.replaceAgent(host);
