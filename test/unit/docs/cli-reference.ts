@@ -12,12 +12,12 @@ const sharedFlags: Readonly<Record<string, FlagSpecs>> = {
   Output: formatFlag,
 };
 
-/** Converts help text to Markdown. Flags and quoted commands become inline code, and the rest is escaped. */
+/** Converts help text to Markdown. Flags and quoted commands become inline code, and the rest is escaped, except for `|`, which `table` escapes. */
 function markdown(text: string): string {
   return text
     .split(/("portolan [^"]+"|(?<=^|[ (])--?[a-z][\w-]*(?:=[\w-]+)?)/)
     .map((part, index) =>
-      index % 2 === 1 ? `\`${part.replaceAll('"', '')}\`` : part.replaceAll(/[*|<$]|(?<!\w)_/g, String.raw`\$&`),
+      index % 2 === 1 ? `\`${part.replaceAll('"', '')}\`` : part.replaceAll(/[*<$]|(?<!\w)_/g, String.raw`\$&`),
     )
     .join('');
 }
@@ -25,11 +25,8 @@ function markdown(text: string): string {
 function flagTable(flags: FlagSpecs): string {
   const rows = Object.keys(flags)
     .sort()
-    .map((name) => {
-      const syntax = flagSyntax(name, flags[name]!).replaceAll('|', String.raw`\|`);
-      return `| \`${syntax}\` | ${markdown(flags[name]!.help)} |`;
-    });
-  return ['| Flag | Description |', '| --- | --- |', ...rows].join('\n');
+    .map((name) => [code(flagSyntax(name, flags[name]!)), markdown(flags[name]!.help)]);
+  return table(['Flag', 'Description'], rows);
 }
 
 const topLevel = completionNodes().find(({ name }) => name === '')!.words;

@@ -28,9 +28,10 @@ function describePermission(permission: Permission): string {
 /** Returns one row for each group of routes that have the same description and permission. */
 function rowsOf(section: typeof routes): string[][] {
   const groups = Map.groupBy(section, (route) => `${route.description}\n${describePermission(route.permission)}`);
-  return [...groups].map(([cells, group]) => [
+  return [...groups.values()].map((group) => [
     group.map(({ method, pattern, suffix }) => code(`${method} ${pattern}${suffix}`)).join(', '),
-    ...cells.split('\n'),
+    group[0]!.description,
+    describePermission(group[0]!.permission),
   ]);
 }
 

@@ -117,8 +117,6 @@ const flagOfKey = new Map(
   }),
 );
 
-const cell = (text: string): string => text.replaceAll('|', '\\|');
-
 function defaultOrType({ spec, default: preset = '' }: Key): string {
   const showsType = preset === '' || preset === Infinity || typeof preset === 'object';
   return showsType ? typeOf(spec) : code(JSON.stringify(preset));
@@ -158,10 +156,10 @@ function definitionTable(schema: Schema, help: Readonly<Record<string, string>>)
 
 function labelTable(help: Readonly<Record<string, string>>): string {
   const rows = Object.entries(help).map(([labels, text]) => {
-    const names = labels.split(', ').map((label) => (/^[A-Z]/.test(label) ? `\`${label}\`` : label));
-    return `| ${names.join(', ')} | ${cell(text)} |`;
+    const names = labels.split(', ').map((label) => (/^[A-Z]/.test(label) ? code(label) : label));
+    return [names.join(', '), text];
   });
-  return ['| Label | Description |', '| --- | --- |', ...rows].join('\n');
+  return table(['Label', 'Description'], rows);
 }
 
 /**

@@ -41,7 +41,7 @@ export const httpKeys = {
   discovery_max_stale: duration('discoveryMaxStaleMs', {
     default: '0s',
     reloadable: true,
-    help: 'The staleness up to which any server handles catalog and health reads. 0 selects the leader.',
+    help: 'Lets any server handle catalog and health reads if its data is no older than this. 0 selects the leader.',
   }),
   'cache.entry_fetch_rate': float('cache.entryFetchRate', {
     default: Infinity,
@@ -234,6 +234,6 @@ export const dnsKeys = {
   'dns_config.cache_max_age': duration('dns.cacheMaxAgeMs', {
     default: '0s',
     reloadable: true,
-    help: 'The maximum age of such a cached result.',
+    help: 'The maximum age of a cached result of a prepared query.',
   }),
 };

@@ -183,7 +183,7 @@ export const gossipKeys = {
   'gossip_lan.suspicion_mult': int('gossip.lan.suspicionMult', {
     default: 4,
     dev: 3,
-    help: 'Scales the time until an unresponsive member is declared failed.',
+    help: 'Scales the time until an unresponsive member is declared failed. Higher values cause fewer false positives.',
   }),
   'gossip_lan.retransmit_mult': int('gossip.lan.retransmitMult', {
     default: 4,

@@ -112,7 +112,7 @@ export const serviceKeyHelp: Readonly<Record<string, string>> = {
   id: 'The ID, unique on this agent. Default: the name.',
   kind: 'The kind of a proxy or gateway, such as `connect-proxy` or `mesh-gateway`.',
   'tags, meta': 'Tags and metadata, by which clients can filter instances.',
-  'address, port': "Where the service listens. Default: the node's address.",
+  'address, port': "Where the service listens. The address defaults to the node's.",
   'ports.name, ports.port, ports.default':
     'A list of named ports instead of `port`. Exactly one must be the default, which clients get unless they name another.',
   socket_path: 'A Unix socket instead of an address and port.',

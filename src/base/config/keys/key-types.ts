@@ -15,7 +15,7 @@ export const countMax = Number.MAX_SAFE_INTEGER;
 interface Options<Given, Value> extends SpecialValues {
   /** The description in the manual. A key without effect needs none. */
   readonly help?: string;
-  /** Replaces `help` with the name of the key whose row in the manual also describes this one. */
+  /** The key whose `help` also describes this one. The two then normally share a row in the manual. */
   readonly describedWith?: string;
   /** If it is omitted, a boolean is false, a number or duration is zero, and a string, list or map is empty. */
   readonly default?: Given;
@@ -100,7 +100,7 @@ export function computed<const S extends Spec>(
 }
 
 /** A key that sets no field. */
-export function noField<const S extends Spec>(spec: S, options: Options<RawOf<S>, never>): UnconvertedKey<S> {
+export function noField<const S extends Spec>(spec: S, options: Options<RawOf<S>, never> = {}): UnconvertedKey<S> {
   return { spec, ...options };
 }
 

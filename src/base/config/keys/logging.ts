@@ -27,7 +27,7 @@ export const loggingKeys = {
   pid_file: text('pidFile', { help: 'A file for the process ID.' }),
   disable_update_check: bool('disableUpdateCheck', {
     dev: true,
-    help: 'The agent never checks for updates.',
+    help: 'Has no effect, because the agent never checks for updates.',
   }),
   disable_anonymous_signature: noField('bool', {
     help: 'Has no effect.',

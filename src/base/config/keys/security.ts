@@ -181,7 +181,7 @@ export const aclKeys = {
   }),
   'acl.tokens.config_file_service_registration': text('acl.tokens.fileRegistration', {
     reloadable: true,
-    help: 'The token for services and checks in configuration files.',
+    help: 'The token for services and checks in configuration files that specify none.',
   }),
   acl_datacenter: computed('primaryDatacenter', 'string', {
     help: 'The old name of `primary_datacenter`. Setting it also enables ACLs.',

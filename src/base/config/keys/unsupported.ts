@@ -18,21 +18,21 @@ import {
 
 /** Each of these keys causes a warning, unless it has its default value. */
 export const enterpriseKeys = {
-  'autopilot.redundancy_zone_tag': noField('string', {}),
-  'autopilot.upgrade_version_tag': noField('string', {}),
-  'autopilot.disable_upgrade_migration': noField('bool', {}),
-  'dns_config.prefer_namespace': noField('bool', {}),
-  'acl.msp_disable_bootstrap': noField('bool', {}),
-  'acl.tokens.managed_service_provider': noField('any', {}),
+  'autopilot.redundancy_zone_tag': noField('string'),
+  'autopilot.upgrade_version_tag': noField('string'),
+  'autopilot.disable_upgrade_migration': noField('bool'),
+  'dns_config.prefer_namespace': noField('bool'),
+  'acl.msp_disable_bootstrap': noField('bool'),
+  'acl.tokens.managed_service_provider': noField('any'),
   non_voting_server: noField('bool', { default: false }),
   read_replica: noField('bool', { default: false }),
-  audit: noField('any', {}),
+  audit: noField('any'),
 };
 
 /** These keys would be unsafe to ignore, so `rejectUnsafeSettings` checks them. */
 export const unsafeKeys = {
   segment: noField('string', { empty: 'unset', help: 'The agent rejects these keys.' }),
-  segments: noField('any', { empty: 'unset', help: 'The agent rejects these keys.' }),
+  segments: noField('any', { empty: 'unset', describedWith: 'segment' }),
   partition: noField('string', { empty: 'unset', help: 'The agent rejects any value except `default`.' }),
   default_intention_policy: noField('string', {
     empty: 'unset',

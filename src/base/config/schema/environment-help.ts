@@ -51,7 +51,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     DOCKER_CONTEXT: 'The context if `DOCKER_HOST` is not set.',
     DOCKER_CONFIG: "The Docker CLI's directory. Default: `~/.docker`.",
     DOCKER_TLS_VERIFY: "Any non-empty value enables TLS and verifies the daemon's certificate.",
-    DOCKER_TLS: 'Any non-empty value enables TLS without that verification.',
+    DOCKER_TLS: 'Any non-empty value enables TLS, but not that verification.',
     DOCKER_CERT_PATH: 'The directory of `ca.pem`, `cert.pem` and `key.pem`. Default: `DOCKER_CONFIG`.',
   },
   AWS: {
@@ -112,7 +112,7 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
     PORTOLAN_NAME_FROM: 'Sets `registrator.name_from`. By default, services are named after their task family.',
     PORTOLAN_READY_TIMEOUT: 'The seconds to wait for the agent, and in a stack also for ECS. Default: 300.',
     PORTOLAN_TASK_DNS:
-      "With `true` (default), the agent serves DNS to tasks on port 53 of the bridge gateway, and forwards other names to the instance's resolvers. `false` also turns calls by name off.",
+      "With `true` (default), the agent serves DNS to tasks on port 53 of the bridge gateway, and forwards other names to the instance's resolvers. Set `false` if you configure DNS yourself, which also turns calls by name off.",
     PORTOLAN_CALLS_BY_NAME:
       'With `true` (default), an agent that the script starts on the host network serves virtual addresses. With `false`, it has no capabilities.',
     PORTOLAN_METRICS_PORT: 'Sets `ports.metrics`, such as 8505. It requires a secret.',
