@@ -200,7 +200,7 @@ describe.skipIf(skipReason !== undefined)('the first steps on one machine', { ti
     expect(await rules()).not.toMatch(/portolan|connlabel|0x0?1000000/);
   }
 
-  test("the blocks of the README and of the example for calls by name work in order, and none affects another", async () => {
+  test('the blocks of the README and of the example for calls by name work in order, and none affects another', async () => {
     onTestFinished(removeExamples, timeout);
     const blocks = [...readme, ...byName];
     const next = (): string => blocks.shift()!;
