@@ -137,7 +137,7 @@ async function compareWithConsul(): Promise<void> {
     method: [
       `${containerCount} BusyBox containers each have a check, a shell command that appends one byte to a file. Together, they run about ${runsPerSecond} times per second for ${windowMs / 1000} s. The CPU time is that of the whole machine, minus its idle use. Consul has no resident shell, so both rows compare with its execs.`,
       `The times to a DNS answer are medians of ${starts} starts, measured from Docker's start event. The benchmark registers Consul's service at that event. The command check has an interval of ${checkInterval}, and Consul delays its first run by a random part of that interval. Without a check, Portolan first reads the container's socket table through \`/proc\`, and Consul lists the service at once.`,
-      `In the rows about a port's opening, the containers sleep for the stated time, give or take a quarter, and then listen. They have no check for Portolan, which [waits for the port](registration.md#the-wait-for-a-port). Consul needs a TCP check for that, with an interval of ${checkInterval}.`,
+      `In the rows about a port's opening, the containers sleep for the stated time, give or take a quarter, and then listen. They have no check for Portolan, which [waits for the port](../../../docs/guides/containers.md#the-wait-for-a-port). Consul needs a TCP check for that, with an interval of ${checkInterval}.`,
     ].join('\n\n'),
     columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
     rows: headlines.map((headline) => ({ cells: cellsOf(headline) })),
