@@ -1,6 +1,6 @@
 // Checks that the links, anchors, commands, flags and keys in the manual exist, and that its example configurations
 // load.
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { problemKinds } from '../../../src/base/interfaces/index.ts';
@@ -49,6 +49,19 @@ test.each(pages)('the links in $name resolve', ({ name, text }) => {
     ([, link = '', image = '']) => link + image,
   );
   expect(targets.filter((target) => !/^https?:/.test(target) && !isThere(name, target))).toEqual([]);
+});
+
+test('every page that a shipped file prints or links to exists, with its anchor', () => {
+  const files = globSync(['{src,deploy,docker,compose,ecs}/**/*.{ts,tsx,mjs,sh,yaml,json,hcl,env,service}'], {
+    cwd: root,
+  });
+  const targets = files.flatMap((file) => {
+    const text = readFileSync(join(root, file), 'utf8');
+    const printed = text.match(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [];
+    return [...printed, ...[...text.matchAll(/manualUrl\('(.+?)'\)/g)].map(([, target]) => `docs/${target}`)];
+  });
+  expect(targets).toEqual(expect.arrayContaining(['docs/guides/migration.md', 'docs/README.md']));
+  expect(targets.filter((target) => !isThere('README.md', target))).toEqual([]);
 });
 
 /** Returns the errors in a command line, or "" if it is valid. */
