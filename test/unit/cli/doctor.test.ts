@@ -215,6 +215,13 @@ test.each([
   expect(stdout).toContain(text);
 });
 
+test('doctor advises to start a server only if one is not running', async () => {
+  const configuration = { json: { Servers: voters.map((Address, at) => ({ Address, Voter: at < 2 })) } };
+  expect((await doctor({ configuration })).stdout).toMatch(/fix: Enough servers run/);
+  const members = { json: [server(1), server(2)] };
+  expect((await doctor({ configuration, members })).stdout).toMatch(/fix: Start the missing servers/);
+});
+
 test('a heading separates the warnings from the problems that the verdict counts', async () => {
   const { stdout } = await doctor({ members: { json: [server(1), server(2)] } });
   expect(stdout).toMatch(/^1 problem found\.\n {2}! .*voters.*\n +fix: .*\nWarnings:\n {2}! /);

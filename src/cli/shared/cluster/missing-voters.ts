@@ -5,6 +5,10 @@
 import { findServerShortage, type Member, missingVotersTexts } from '../../../base/model/index.ts';
 import type { DisplayedProblem } from '../../../views/index.ts';
 
+const promotionRemedy =
+  'Enough servers run, but some do not vote. A server that has just joined gets its vote once it has caught up, so wait. ' +
+  '"portolan operator raft list-peers" shows which servers vote.';
+
 /**
  * @param members the complete member list.
  * @param voters the Raft addresses of the voters.
@@ -17,5 +21,7 @@ export function missingVotersProblem(
   if (shortage === undefined) return undefined;
   const stopped = shortage.missing.map(({ Name }) => Name);
   const texts = missingVotersTexts(voters, shortage.failedVoters, shortage.expected, stopped);
-  return { code: 'voters_missing', severity: 'warning', subject: '', ...texts };
+  const awaitsVotes = shortage.failedVoters.length === 0 && findServerShortage(members) === undefined;
+  const remedy = awaitsVotes ? promotionRemedy : texts.remedy;
+  return { code: 'voters_missing', severity: 'warning', subject: '', ...texts, remedy };
 }
