@@ -88,6 +88,16 @@ describe.skipIf(skipReason !== undefined)('the default names after an upgrade fr
     for (const project of projects) expect(output).toContain(`name: now busybox, with Portolan ${project}-db`);
     expect(output).toContain('set:     -name-from=image');
     expect(await compare('-name-from=image')).toMatch(/^No differences.*$/);
+
+    // Only the agent knows the cluster ports that it has assigned.
+    await hosts[0]!.sh(`for port in 80 81/private; do
+      docker run -d --init --name "api-\${port%/*}" --network shop_default -l SERVICE_NAME=api -l "SERVICE_CLUSTER_PORTS=$port" \\
+        busybox httpd -f -p "\${port%/*}"
+    done`);
+    await cluster.until('two instances on cluster ports', async () => (await passing('api')) === 2);
+    expect(await compare('-name-from=image')).toMatch(/^No differences.* the same 4 services\.$/);
+    await hosts[0]!.docker('rm', '-f', 'api-80', 'api-81');
+    await cluster.until('their removal', async () => (await catalog()).length === before.length);
   });
 
   test('with the upgrade step, the names and IDs stay', async () => {

@@ -81,7 +81,7 @@ export const compare = command({
             cause: error,
           });
         });
-        const desired = await dryRun().catch((error: unknown) => {
+        const desired = await dryRun(registered.values()).catch((error: unknown) => {
           const { endpoint } = context.engine;
           throw new CliError(`Cannot query the Docker daemon at ${endpoint}: ${messageOf(error)}`, {
             cause: error,
