@@ -4,6 +4,7 @@ import { ipFamily, messageOf } from '../../../base/lib/index.ts';
 import {
   baseNameOf,
   mayBelongTo,
+  readServiceMeta,
   reportOfContainers,
   type VirtualAddress,
   type VirtualAddressesView,
@@ -129,6 +130,9 @@ function withProtocol(called: CalledName, { instances }: NamedCluster): CalledNa
 function clusterOfContainers(cluster: NamedCluster, ids: ReadonlySet<string>): NamedCluster {
   const reports = cluster.reports.map((report) => reportOfContainers(report, ids));
   const instances = cluster.instances.filter(({ Node, Service }) => {
+    // The catalog has a new container's service before the leader has its host's report.
+    const { container = '' } = readServiceMeta(Service.Meta);
+    if (ids.values().some((shortId) => container.startsWith(shortId))) return true;
     const report = reports.find(({ node }) => node === Node.Node);
     return containerOfInstance(Service, report) !== undefined;
   });

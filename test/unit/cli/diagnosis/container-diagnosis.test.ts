@@ -77,6 +77,21 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   (seed) => expectTrueVerdicts(generateContainers(seed)),
 );
 
+test("a new container's service is found before the leader has the host's report of it", async () => {
+  const host = await start(oneOfEachKind());
+  const { name } = host.containers.find((it) => works(it) && it.registeredAs.length > 0 && it.kind !== 'udp-service')!;
+  const ok = host.client.ok.bind(host.client);
+  vi.spyOn(host.client, 'ok').mockImplementation(async (method, path, options) => {
+    const response = await ok(method, path, options);
+    if (path !== '/v1/internal/ui/hosts') return response;
+    const view = JSON.parse(Buffer.from(response.body).toString(), (key, value) => (key === 'containers' ? [] : value));
+    return { ...response, body: Buffer.from(JSON.stringify(view)) };
+  });
+  const { hasFailed, dialed, output } = await ask(host, name);
+  expect(hasFailed, output).toBe(false);
+  expect(dialed).not.toEqual([]);
+});
+
 describe('a container that has ended and never had a service', () => {
   const published = { published: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
   const crash = (engine: FakeEngine, id: string) => engine.die(id, 1);
