@@ -38,9 +38,9 @@ describe.skipIf(browserSkipReason() !== undefined)('the built-in manual', { time
   });
 
   test('an image appears, and a heading below it is scrolled into view', async () => {
-    const page = await ui.open('dc1/manual/guides/containers#which-check-notices-which-failure', '');
+    const page = await ui.open('dc1/manual/guides/containers#addresses', '');
     const heading = page.locator('.manual :focus');
-    expect(await heading.textContent()).toBe('Which check notices which failure');
+    expect(await heading.textContent()).toBe('Addresses');
     expect((await heading.boundingBox())!.y).toBeLessThan(100);
     await page.getByRole('img', { name: 'Two containers appear in DNS' }).waitFor();
     expect(await page.evaluate("document.querySelector('.manual img').naturalWidth")).toBeGreaterThan(0);
