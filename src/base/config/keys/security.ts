@@ -29,7 +29,7 @@ export const encryptionKeys = {
   key_file: text('tls.keyFile', { reloadable: true, describedWith: 'cert_file' }),
   verify_incoming: bool('tls.verifyIncoming', { help: 'Requires a client certificate (mTLS) on all TLS ports.' }),
   verify_incoming_rpc: bool('tls.verifyIncomingRpc', {
-    help: 'Requires it on that port only.',
+    help: 'Requires a client certificate only on the RPC port, or only on the HTTPS port.',
   }),
   verify_incoming_https: bool('tls.verifyIncomingHttps', {
     describedWith: 'verify_incoming_rpc',
