@@ -58,18 +58,14 @@ export function rejectUnsafeSettings(settings: Settings): void {
   if (partition !== 'default') {
     reject('partition', 'is a Consul Enterprise configuration. Remove it, or set it to "default"');
   }
-  // The gossip key in Consul's data directory would let such a client rejoin its cluster, with no ACLs on its own API.
-  if (settings.auto_config?.enabled === true && !settings.server && !hasSecuritySettings(settings)) {
+  // A missing gossip key or certificate keeps such a client out of its cluster, but nothing would reveal missing ACLs.
+  if (settings.auto_config?.enabled === true && !settings.server && !settings['acl.enabled']) {
     reject(
       'auto_config',
-      'is not supported, and this client has no ACLs, gossip key or certificate of its own. ' +
+      'is not supported, so this client would run without ACLs. ' +
         'Set acl, encrypt, retry_join and either certificates or auto_encrypt, and remove auto_config',
     );
   }
-}
-
-function hasSecuritySettings(settings: Settings): boolean {
-  return Boolean(settings['acl.enabled'] || settings.encrypt || settings.cert_file || settings['auto_encrypt.tls']);
 }
 
 /**

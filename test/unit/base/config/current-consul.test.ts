@@ -56,18 +56,20 @@ describe('a client with auto_config', () => {
     return loadConfig({ flags: {}, files, host: { hostname: 'box', interfaces: [] } });
   };
 
-  test.each(['', 'retry_join = ["10.0.0.1"]'])('is rejected without security settings of its own: %j', (own) => {
-    expect(() => loadClient(own)).toThrow(/^auto_config is not supported, .* Set acl, encrypt, retry_join/);
-  });
-
   test.each([
-    'acl { enabled = true }',
+    '',
+    'retry_join = ["10.0.0.1"]',
     'encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="',
     'auto_encrypt { tls = true }',
     'cert_file = "c.pem" key_file = "k.pem"',
     'tls { defaults { cert_file = "c.pem" key_file = "k.pem" } }',
-  ])('gets only a warning with %s', (own) => {
-    expect(loadClient(own).warnings).toContainEqual(expect.stringContaining('no effect in this version: auto_config'));
+  ])('is rejected without ACLs of its own: %j', (own) => {
+    expect(() => loadClient(own)).toThrow(/^auto_config is not supported, .* Set acl, encrypt, retry_join/);
+  });
+
+  test('gets only a warning with ACLs of its own', () => {
+    const { warnings } = loadClient('acl { enabled = true }');
+    expect(warnings).toContainEqual(expect.stringContaining('no effect in this version: auto_config'));
   });
 });
 
