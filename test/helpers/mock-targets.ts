@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
+import { freePort } from './free-ports.mjs';
 
 /** The size of each write of an endless response, in bytes. */
 const writeBytes = 64 * 1024;
@@ -18,13 +19,8 @@ export async function listenUntilTestEnds(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Returns a port without a listener. */
-export async function closedPort(): Promise<number> {
-  const server = createServer();
-  const port = await listenUntilTestEnds(server);
-  await once(server.close(), 'close');
-  return port;
-}
+/** Returns a port without a listener. The kernel could assign an ephemeral port to another socket at any time. */
+export const closedPort = freePort;
 
 /** Starts a server that calls `respond` when a connection's first bytes arrive. */
 export function serveBytes(respond: (socket: Socket, request: string) => void): Promise<number> {

@@ -1,7 +1,7 @@
 // Tests the client's requests and error messages against a fake agent on loopback.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
-import { createServer as createTcpServer, type AddressInfo } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -14,6 +14,7 @@ import {
   UnexpectedResponseError,
 } from '../../../src/api-client/index.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
+import { closedPort } from '../../helpers/mock-targets.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const closers: (() => void)[] = [];
@@ -151,15 +152,6 @@ describe('a response', () => {
 });
 
 describe('a connection failure', () => {
-  /** Returns a loopback port without a listener. */
-  async function closedPort(): Promise<number> {
-    const server = createTcpServer();
-    await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
-    const { port } = server.address() as AddressInfo;
-    await new Promise((resolve) => server.close(resolve));
-    return port;
-  }
-
   test("the client reports a refused connection with Go's message", async () => {
     const port = await closedPort();
     const failure = clientOf(`127.0.0.1:${port}`).request('GET', '/v1/kv/a', { query: { dc: 'x' } });

@@ -9,7 +9,6 @@ import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
 import type { Clock } from '../../../src/base/interfaces/index.ts';
-import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { hasLoopbackRange } from '../../helpers/loopback.ts';
@@ -29,7 +28,7 @@ const host = '127.0.0.1';
 /** The timeout for events that are expected to happen, in ms. */
 const timeoutMs = 30_000;
 
-async function serve(changes: Partial<DnsOptions> = {}, clock: Clock = new SystemClock()) {
+async function serve(changes: Partial<DnsOptions> = {}, clock: Clock = new VirtualClock()) {
   const catalog = new FakeCatalog();
   catalog.register({ Node: 'n1', Address: '10.0.0.1' });
   const { logger, lines } = recordingLogger();
@@ -48,8 +47,8 @@ function query(name: string, id = 1, type: number = recordType.A): Buffer {
   });
 }
 
-async function open(port: number): Promise<Socket> {
-  const socket = connect(port, host);
+async function open(port: number, address = host): Promise<Socket> {
+  const socket = connect(port, address);
   socket.on('error', () => {});
   closing.push(() => socket.destroy());
   await once(socket, 'connect');
@@ -163,7 +162,7 @@ test('the server still responds after a megabyte of garbage on TCP and UDP', asy
 });
 
 test('failing queries do not flood the log', async () => {
-  const { port, catalog, lines } = await serve({}, new VirtualClock());
+  const { port, catalog, lines } = await serve();
   catalog.fail = new Error('No cluster leader');
   for (let id = 0; id < 50; id++) expect(codeAt(await queryUdp(port, query('n1.node.consul', id), timeoutMs))).toBe(2);
   expect(lines.filter((line) => line.startsWith('ERROR'))).toHaveLength(20);
@@ -177,7 +176,7 @@ describe('start', () => {
     const other: DnsServer = createDnsServer({
       caller: new FakeCatalog(),
       options: { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1' },
-      clock: new SystemClock(),
+      clock: new VirtualClock(),
       random: new SeededRandom(1),
       logger,
       metrics: silentMetrics,
@@ -192,13 +191,15 @@ describe('start', () => {
 
   test.runIf(hasLoopbackRange)('start binds an additional address', async () => {
     const { server } = await serve();
-    const [second] = await server.start([{ host: '127.0.0.2', port: 0 }]);
-    expect(second!.port).toBeGreaterThan(0);
+    // The port that the kernel chooses for TCP could be in use for UDP.
+    const second = { host: '127.0.0.2', port: await freePort() };
+    expect(await server.start([second])).toEqual([second]);
+    await open(second.port, second.host);
   });
 
   test.runIf(hasIpv6)('the server responds to queries on an IPv6 address', async () => {
     const { server } = await serve();
-    const six = await server.start([{ host: '::1', port: 0 }]);
+    const six = await server.start([{ host: '::1', port: await freePort() }]);
     const socket = createSocket('udp6');
     closing.push(() => socket.close());
     socket.send(query('n1.node.consul'), six[0]!.port, '::1');

@@ -11,6 +11,7 @@ import { defaultRouteInterface } from '../../../../src/host/environment/routes.t
 import { type ContainerInspect, type DockerEngine, EngineError } from '../../../../src/base/interfaces/index.ts';
 import { requestOverHttp } from '../../../../src/platform/probe-dependencies.ts';
 import { toInterfaceAddresses } from '../../../../src/platform/net/interfaces.ts';
+import { closedPort } from '../../../helpers/mock-targets.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { address } from '../environment/fixtures.ts';
 
@@ -336,7 +337,10 @@ describe('a metadata service on loopback', () => {
     }).listen(0, '127.0.0.1');
     servers.push(server);
     await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
+    return redirectTo((server.address() as AddressInfo).port);
+  }
+  /** Sends the requests for the metadata service to a port on loopback. */
+  function redirectTo(port: number): HttpRequest {
     return (request) =>
       requestOverHttp({ ...request, url: request.url.replace('169.254.169.254', `127.0.0.1:${port}`) });
   }
@@ -402,10 +406,7 @@ describe('a metadata service on loopback', () => {
   });
 
   test('a refused connection is not reported as a hop limit problem', async () => {
-    const http = await serve(() => null);
-    const server = servers.pop()!;
-    await new Promise((resolve) => server.close(resolve));
-    const { done } = await collectOn('Amazon EC2', http);
+    const { done } = await collectOn('Amazon EC2', redirectTo(await closedPort()));
     expect(await done).toMatchObject({
       cloud: { state: 'absent', why: expect.stringContaining('ECONNREFUSED') },
       metadataTokenTimedOut: false,

@@ -7,6 +7,7 @@ import type { ContainerInspect, DockerEngine } from '../../../../src/base/interf
 import type { CheckDefinition } from '../../../../src/base/model/index.ts';
 import { createRunner } from '../../../../src/host/checks/create-runner.ts';
 import { ContainerSockets } from '../../../../src/host/checks/proxy/container-sockets.ts';
+import { freePort } from '../../../helpers/free-ports.mjs';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { once as runOnce } from './runners/run-once.ts';
 
@@ -36,12 +37,15 @@ interface Situation {
   readonly publishedSince?: string | undefined;
 }
 
-async function setUp(situation: Situation) {
+async function setUp(situation: Situation, listenPort = 0) {
   const state = { table: noListener, onConnection: closes, ...situation };
   const server =
     situation.protocol === 'udp'
-      ? createSocket('udp4').bind(0, '127.0.0.1')
-      : createServer((socket) => state.onConnection(socket.on('error', () => undefined))).listen(0, '127.0.0.1');
+      ? createSocket('udp4').bind(listenPort, '127.0.0.1')
+      : createServer((socket) => state.onConnection(socket.on('error', () => undefined))).listen(
+          listenPort,
+          '127.0.0.1',
+        );
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
@@ -255,7 +259,8 @@ test('a server that has kept connections open is critical at its first close, al
 });
 
 test('a refused connection does not count as one that has stayed open', async () => {
-  const { server, port, run } = await setUp({ initialStatus: 'passing' });
+  // Another socket could get an ephemeral port while the server is closed.
+  const { server, port, run } = await setUp({ initialStatus: 'passing' }, await freePort());
   await once(server.close(), 'close');
   expect(await run()).toBe('critical');
   await once((server as Server).listen(port, '127.0.0.1'), 'listening');

@@ -28,6 +28,7 @@ import { udpRunner } from '../../../../src/host/checks/runners/udp.ts';
 import { makeCertificate } from '../../../../src/base/codec/index.ts';
 import { systemRoots } from '../../../../src/platform/net/system-roots.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
+import { freePort } from '../../../helpers/free-ports.mjs';
 import { closedPort } from '../../../helpers/mock-targets.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
 import { once } from './runners/run-once.ts';
@@ -415,20 +416,21 @@ describe('a UDP check', () => {
   test('a UDP check of localhost finds a silent IPv4 listener after IPv6 has failed', async () => {
     const clock = new VirtualClock();
     const server = createSocket('udp4', () => void clock.advance(1000));
-    await new Promise<void>((resolve) => void server.bind(0, '127.0.0.1', resolve));
+    // The port must stay closed after the server has ended.
+    const port = await freePort();
+    await new Promise<void>((resolve) => void server.bind(port, '127.0.0.1', resolve));
     const lookup: LookupFunction = (_name, _options, callback) =>
       callback(null, [
         { address: '::1', family: 6 },
         { address: '127.0.0.1', family: 4 },
       ]);
-    const runner = udpRunner({ target: `localhost:${server.address().port}`, timeoutMs: 1000, clock, lookup });
+    const runner = udpRunner({ target: `localhost:${port}`, timeoutMs: 1000, clock, lookup });
     expect((await once(runner).finally(() => server.close())).status).toBe('passing');
     expect((await once(runner)).status).toBe('critical');
   });
 
   test('a UDP check is critical if the port is closed or missing', async () => {
-    const { port } = await bind(false);
-    cleanups.pop()!();
+    const port = await closedPort();
     expect(await once(udp(`127.0.0.1:${port}`))).toEqual({
       status: 'critical',
       output: `read udp 127.0.0.1:${port}: read: connection refused`,

@@ -1,12 +1,11 @@
 // What the network checks of a private port publish, and what they keep private.
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { isPrivateCheck } from '../../../../src/agent/local/private-checks.ts';
 import type { CheckDefinition, HealthCheck, NodeService } from '../../../../src/base/model/index.ts';
 import { createRunner } from '../../../../src/host/checks/create-runner.ts';
 import type { CheckResult } from '../../../../src/host/checks/runner.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
+import { closedPort, serveBytes } from '../../../helpers/mock-targets.ts';
 
 const marker = 'jane-doe';
 
@@ -15,13 +14,10 @@ async function resultOf(
   definitionAt: (address: string) => CheckDefinition,
   ...responses: string[]
 ): Promise<CheckResult> {
-  const server = createServer((socket) =>
-    socket.on('error', () => {}).once('data', () => socket.end(responses.shift() ?? '')),
-  );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const definition = definitionAt(`127.0.0.1:${(server.address() as AddressInfo).port}`);
-  if (responses.length === 0) await once(server.close(), 'close');
-  else onTestFinished(() => void server.close());
+  const port = await (responses.length === 0
+    ? closedPort()
+    : serveBytes((socket) => socket.end(responses.shift() ?? '')));
+  const definition = definitionAt(`127.0.0.1:${port}`);
   const check = { definition, timeoutMs: 20_000, outputBytesMax: 4096, initialStatus: 'critical', container: 'c' };
   const runner = createRunner(
     { ...check, isFromLabels: true, isPrivate: true },

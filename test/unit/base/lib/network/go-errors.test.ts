@@ -1,24 +1,24 @@
 import { createSocket } from 'node:dgram';
 import { type EventEmitter, once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { goConnectionError, goSocketError, notTlsText } from '../../../../../src/base/lib/index.ts';
+import { closedPort } from '../../../../helpers/mock-targets.ts';
 
 const host = '127.0.0.1';
 const errorOf = async (source: EventEmitter): Promise<unknown> => (await once(source, 'error'))[0];
 
-async function listen(onSocket: (socket: Socket) => void): Promise<{ server: Server; port: number }> {
+async function listen(onSocket: (socket: Socket) => void): Promise<{ port: number }> {
   const server = createServer((socket) => onSocket(socket.on('error', () => undefined))).listen(0, host);
   onTestFinished(() => void server.close());
   await once(server, 'listening');
-  return { server, port: (server.address() as AddressInfo).port };
+  return { port: (server.address() as AddressInfo).port };
 }
 
 describe('an error of a real socket has the text of Go', () => {
   test('a refused connection', async () => {
-    const { server, port } = await listen(() => undefined);
-    await once(server.close(), 'close');
+    const port = await closedPort();
     const error = await errorOf(connect({ host, port }));
     expect(goConnectionError(error)).toBe(`dial tcp ${host}:${port}: connect: connection refused`);
   });
