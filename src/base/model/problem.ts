@@ -16,18 +16,24 @@ export interface AgentProblem {
   readonly since: string;
 }
 
+const promotionRemedy =
+  'Enough servers run, but some do not vote. A server that has just joined gets its vote once it has caught up, so wait. ' +
+  '"portolan operator raft list-peers" shows which servers vote.';
+
 /**
  * Describes the problem `voters_missing`, which servers report and which `doctor` also derives from the member list.
- * @param failed the addresses among `voters` at which no server runs.
+ * @param voters the Raft addresses of the voters.
+ * @param running the Raft addresses of the servers that run, whether they vote or not.
  * @param stopped the names of servers that no longer run.
  */
 export function missingVotersTexts(
   voters: readonly string[],
-  failed: readonly string[],
+  running: readonly string[],
   expected: number,
   stopped: readonly string[] = [],
 ): Pick<AgentProblem, 'title' | 'cause' | 'remedy'> {
-  const available = voters.filter((address) => !failed.includes(address));
+  const available = voters.filter((address) => running.includes(address));
+  const failed = voters.filter((address) => !running.includes(address));
   const cause =
     `The cluster has ${available.length} of the ${expected} expected voters (${available.join(', ')}), so it tolerates ` +
     `fewer failures than intended.${failed.length === 0 ? '' : ` No server responds at ${failed.join(', ')}.`}` +
@@ -35,8 +41,9 @@ export function missingVotersTexts(
   const removals = failed.map(
     (address) => `"${commandLine('portolan operator raft remove-peer', { '-address': address })}"`,
   );
-  const remedy =
+  const replacementRemedy =
     'Start the missing servers, or replace them. If the cluster is meant to be smaller, ' +
     `${removals.length === 0 ? '' : `run ${removals.join(' and ')}, and `}lower bootstrap_expect on the remaining servers.`;
-  return { title: 'Too few voters', cause, remedy };
+  const awaitsVotes = failed.length === 0 && running.length >= expected;
+  return { title: 'Too few voters', cause, remedy: awaitsVotes ? promotionRemedy : replacementRemedy };
 }

@@ -5,8 +5,8 @@ import { type Member, memberStatus } from './member.ts';
 export interface ServerShortage {
   readonly available: number;
   readonly expected: number;
-  /** The addresses of the voters at which no server runs. */
-  readonly failedVoters: readonly string[];
+  /** The Raft addresses of the servers that run, whether they vote or not. */
+  readonly running: readonly string[];
   /** The missing servers that gossip still knows. It forgets them after a day, and when the agent restarts. */
   readonly missing: readonly Member[];
 }
@@ -25,8 +25,7 @@ export function findServerShortage(members: readonly Member[], voters?: readonly
   const servers = members.filter(isServerMember);
   const running = servers.filter(({ Status }) => Status === memberStatus.alive);
   const addresses = running.map(raftAddressOf);
-  const failedVoters = voters?.filter((address) => !addresses.includes(address)) ?? [];
-  const available = (voters ?? addresses).length - failedVoters.length;
+  const available = (voters ?? addresses).filter((address) => addresses.includes(address)).length;
   // A client that has lost all servers still knows their tags.
   const expectations = (running.length > 0 ? running : servers).map(({ Tags }) => Number(Tags['expect']) || 0);
   const expected = Math.max(voters?.length ?? 0, ...expectations);
@@ -34,5 +33,5 @@ export function findServerShortage(members: readonly Member[], voters?: readonly
   // Servers that left before the missing ones have been replaced.
   const departed = servers.filter((server) => !addresses.includes(raftAddressOf(server)));
   const missing = departed.toReversed().slice(0, Math.max(0, expected - running.length));
-  return { available, expected, failedVoters, missing };
+  return { available, expected, running: addresses, missing };
 }

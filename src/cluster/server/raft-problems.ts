@@ -196,9 +196,8 @@ export class RaftProblems {
     // A server without a leader, or one that has just joined, may not know the current voters.
     if (node.leaderAddress === '' || voters.length === 0 || voters.length >= bootstrapExpect) return [];
     const stopped = lan.all.filter((server) => !isAlive(server)).map(({ name }) => name);
-    return [
-      { code: 'voters_missing', ...missingVotersTexts(voters, [], bootstrapExpect, stopped), graceMs: peerGraceMs },
-    ];
+    const texts = missingVotersTexts(voters, lan.all.filter(isAlive).map(raftAddress), bootstrapExpect, stopped);
+    return [{ code: 'voters_missing', ...texts, graceMs: peerGraceMs }];
   }
 
   #conflictProblems({ conflict }: RaftHealth): readonly ProblemReport[] {

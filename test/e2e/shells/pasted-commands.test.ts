@@ -88,7 +88,7 @@ describe.runIf(shouldTestZsh())('in an interactive zsh', () => {
 
   test('the advice removes a failed server with an IPv6 address', () => {
     const address = '[fd00::1]:8300';
-    const command = /"(.*)"/.exec(missingVotersTexts([address], [address], 3).remedy)![1]!;
+    const command = /"(.*)"/.exec(missingVotersTexts([address], [], 3).remedy)![1]!;
     expect(recordCalls('zsh', command)).toEqual([
       ['portolan', 'operator', 'raft', 'remove-peer', `-address=${address}`],
     ]);

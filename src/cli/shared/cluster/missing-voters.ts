@@ -5,10 +5,6 @@
 import { findServerShortage, type Member, missingVotersTexts } from '../../../base/model/index.ts';
 import type { DisplayedProblem } from '../../../views/index.ts';
 
-const promotionRemedy =
-  'Enough servers run, but some do not vote. A server that has just joined gets its vote once it has caught up, so wait. ' +
-  '"portolan operator raft list-peers" shows which servers vote.';
-
 /**
  * @param members the complete member list.
  * @param voters the Raft addresses of the voters.
@@ -20,8 +16,6 @@ export function missingVotersProblem(
   const shortage = findServerShortage(members, voters);
   if (shortage === undefined) return undefined;
   const stopped = shortage.missing.map(({ Name }) => Name);
-  const texts = missingVotersTexts(voters, shortage.failedVoters, shortage.expected, stopped);
-  const awaitsVotes = shortage.failedVoters.length === 0 && findServerShortage(members) === undefined;
-  const remedy = awaitsVotes ? promotionRemedy : texts.remedy;
-  return { code: 'voters_missing', severity: 'warning', subject: '', ...texts, remedy };
+  const texts = missingVotersTexts(voters, shortage.running, shortage.expected, stopped);
+  return { code: 'voters_missing', severity: 'warning', subject: '', ...texts };
 }

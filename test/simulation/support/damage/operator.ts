@@ -141,6 +141,7 @@ export class Operator {
       name: 'wait',
       pattern: /[Cc]heck (?:retry_join and )?the problems that|[Rr]un "portolan doctor" on the (?:leader|others)/,
     },
+    { name: 'wait', pattern: /gets its vote once it has caught up, so wait/ },
     { name: 'wait', pattern: /Check that the server is running|Fix the disk problem that the other server reports/ },
     {
       name: 'wait',
