@@ -30,7 +30,7 @@ import { type DisplayedHealth, healthOf, passesChecks, shownStateOf, stateSinceM
 export interface HostRow {
   /** Identifies the row in URLs, by container and port or by service ID. */
   readonly key: string;
-  /** It is undefined for a service that was registered through the API or a configuration file. */
+  /** It is undefined for a service from the API or a configuration file, and if the report lacks its container. */
   readonly container?: ContainerExplanation;
   /** Whether this is the first row of its container. */
   readonly isFirst: boolean;

@@ -549,6 +549,15 @@ test('ps NAME says that a service was deregistered if the agent no longer has it
   expect(stdout).toMatch(/web is not registered at the moment\n +SERVICE_CHECK_DEREGISTER_AFTER/);
 });
 
+test.each([
+  [{}, 'registered directly with the agent'],
+  [{ 'portolan-container': 'ab'.repeat(32) }, 'registered for the container abababababab, which was removed or is not'],
+])('ps NAME says where a service without a container comes from, with the metadata %j', async (Meta, origin) => {
+  const own = [{ ID: 'web', Service: 'web', Address: '', Port: 80, Meta }];
+  const { stdout } = await ps(sampleRoutes([], { own }), ['web']);
+  expect(stdout.replaceAll(/\s+/g, ' ')).toContain(`tags none ${origin}`);
+});
+
 describe('the name of a Compose service', () => {
   const inProject = (name: string, fields: Partial<SampleContainer> = {}): SampleContainer => ({
     name,
