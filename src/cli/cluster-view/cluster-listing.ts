@@ -38,11 +38,13 @@ export async function findName(
   name: string,
   options: RenderOptions,
 ): Promise<Listing | NotFound> {
-  const cluster = await fetchName(agent, name, { localReport: ownReport(local) });
+  const localReport = ownReport(local);
+  const cluster = await fetchName(agent, name, { localReport });
   if (cluster.nodes.length === 0) return { uncertainty: cluster.uncertainty };
   const nodes = cluster.nodes.slice(0, detailedHostsMax).map(({ Node }) => Node);
+  const detailed = await withRegistrationDetails(agent, cluster, name, nodes, localReport);
   return {
-    lines: namePage(await withRegistrationDetails(agent, cluster, name, nodes), { name, nodes }, local, options),
+    lines: namePage(detailed, { name, nodes }, local, options),
     json: clusterJson(cluster).flatMap(({ rows }) => rows),
     isPassing: isClusterPassing(cluster, options.nowMs, true),
   };

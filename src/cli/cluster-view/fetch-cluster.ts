@@ -48,7 +48,7 @@ export interface NamedCluster extends Cluster {
 interface Scope {
   /** Another datacenter. */
   readonly dc?: string | undefined;
-  /** What the local agent shows of its own host. It is used if the servers have no complete report of that host. */
+  /** What the local agent shows of its own host. It replaces the leader's report of that host, which can be older. */
   readonly localReport?: ReceivedHostReport | undefined;
 }
 
@@ -158,10 +158,12 @@ export async function withRegistrationDetails(
   cluster: Cluster,
   name: string,
   nodes: readonly string[],
+  localReport: ReceivedHostReport,
 ): Promise<Cluster> {
   const reports = cluster.reports.map(async (report) => {
     if (!nodes.includes(report.node)) return report;
-    return (await fetchReports(agent, { node: report.node, name }, undefined)).reports[0] ?? report;
+    const own = report.node === localReport.node ? reportAbout(localReport, name) : undefined;
+    return (await fetchReports(agent, { node: report.node, name }, own)).reports[0] ?? report;
   });
   return { ...cluster, reports: await Promise.all(reports) };
 }
@@ -190,10 +192,14 @@ async function fetchReports(
   }
 }
 
+/** The stored report is kept only if it has all containers, and the agent cannot list them now. */
 function withLocalReport(hosts: Cluster['reports'], localReport: ReceivedHostReport): Cluster['reports'] {
   const stored = hosts.find(({ node }) => node === localReport.node);
-  if (stored?.omittedContainers !== 0) return [...hosts.filter((each) => each !== stored), localReport];
-  // The agent's own details are newer and complete, and a server of version 0.10.0 stores none.
+  if (stored === undefined) return [...hosts, localReport];
+  const keepsStored =
+    localReport.engineErrors.length > 0 && stored.engineErrors.length === 0 && stored.omittedContainers === 0;
+  // The details of the checks do not depend on the engine.
   const { checks } = localReport;
-  return hosts.map((each) => (each === stored && checks?.length ? { ...each, checks } : each));
+  const report = keepsStored ? { ...stored, ...(checks?.length && { checks }) } : localReport;
+  return hosts.map((each) => (each === stored ? report : each));
 }

@@ -308,6 +308,19 @@ test('with Consul servers, the commands show the catalog and call the other host
   expect(hosts).toMatchObject([{ state: 'up' }, { node: 'h2', state: 'unknown', reportAgeMs: null }, { node: 'h3' }]);
 });
 
+test.each([
+  ['up', "the agent's own report", 'current'],
+  ['down', "the leader's report", 'stored'],
+])('while the local engine is %s, ps -cluster shows %s of the local host', async (state, _, name) => {
+  const web = instance('h1', 'web');
+  const stored = [report('h1', { containers: [{ ...container(web), name: 'stored' }] })];
+  const containers = state === 'up' ? [{ ...container(web), name: 'current' }] : [];
+  const engines = [{ status: { engine: { name: 'unix:///run/docker.sock', state } }, containers }];
+  const routes = { 'GET /v1/agent/registrator': { json: { engines } } };
+  const [host] = JSON.parse((await run(['ps', '-cluster', '-format=json'], [web], stored, routes)).stdout);
+  expect(host).toMatchObject({ node: 'h1', rows: [{ container: name }] });
+});
+
 test('ps NAME shows a service of another host but exits with 2, and its JSON rows name the node', async () => {
   const web = instance('h2', 'web');
   const reports = [report('h2', { containers: [container(web)] })];

@@ -15,10 +15,7 @@ import type { CallTrace } from '../trace/trace-call.ts';
 import { asWarning, describeCaller, type Explanation } from './explanation.ts';
 import { addressesAtPort, explainListeners } from './listener-findings.ts';
 
-/**
- * Returns the destination on a shared network, where Docker's own DNS resolves the container's name. That name is unknown
- * until the host has reported the container, so the address then takes its place.
- */
+/** Returns the destination on a shared network, where Docker's own DNS resolves the container's name. */
 function containerDestination({ target: { container, port }, endpoint }: TracedInstance): string {
   return hostPort(container?.name ?? endpoint.host, port);
 }

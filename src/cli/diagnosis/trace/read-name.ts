@@ -4,7 +4,6 @@ import { ipFamily, messageOf } from '../../../base/lib/index.ts';
 import {
   baseNameOf,
   mayBelongTo,
-  readServiceMeta,
   reportOfContainers,
   type VirtualAddress,
   type VirtualAddressesView,
@@ -96,8 +95,7 @@ export async function readName(
     selectInstances(cluster.instances, { ...called, project, isVirtual, port }, virtualAddress);
   const namedPorts = portsOf(select(undefined));
   const localNode = dc === undefined ? host?.name : undefined;
-  // The stored report of this host may be older, or may have passed through an older leader.
-  const reports = host && dc === undefined ? [ownReport(host), ...cluster.reports] : cluster.reports;
+  const { reports } = cluster;
 
   const nameOf = (service: string): string => ((hasVirtualNames && baseNameOf(service)) || service).toLowerCase();
   const similar = suggestion(firstLabelOf(called.service), cluster.serviceNames.map(nameOf)) ?? [];
@@ -130,9 +128,6 @@ function withProtocol(called: CalledName, { instances }: NamedCluster): CalledNa
 function clusterOfContainers(cluster: NamedCluster, ids: ReadonlySet<string>): NamedCluster {
   const reports = cluster.reports.map((report) => reportOfContainers(report, ids));
   const instances = cluster.instances.filter(({ Node, Service }) => {
-    // The catalog has a new container's service before the leader has its host's report.
-    const { container = '' } = readServiceMeta(Service.Meta);
-    if (ids.values().some((shortId) => container.startsWith(shortId))) return true;
     const report = reports.find(({ node }) => node === Node.Node);
     return containerOfInstance(Service, report) !== undefined;
   });

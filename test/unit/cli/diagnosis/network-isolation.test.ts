@@ -45,13 +45,13 @@ function sceneOf(layout: Layout, changes: Scene = {}): Scene {
   };
 }
 
-test("the suggested test uses the instance's address until its host has reported the container", async () => {
+test("the suggested test names a local container before the leader has its host's report of it", async () => {
   const scene = sceneOf({}, { from: undefined });
   const lists = { containers: [], engineErrors: [], exits: [], changes: [], problems: [] };
   const outdated = { node: 'h1', status: 'alive', omittedContainers: 0, ...lists };
   const api = { ...scene.api, 'internal/ui/hosts': { isSupported: true, hosts: [outdated] } };
   const { output } = await diagnose('db', { ...scene, api });
-  expect(output).toContain(`"portolan doctor ${address}:80 -from CONTAINER"`);
+  expect(output).toContain('"portolan doctor db-1:80 -from CONTAINER"');
 });
 
 const layouts: readonly (readonly [string, Layout, string])[] = [

@@ -6,11 +6,14 @@ const Env = ['container=podman'];
 const web = instance('web');
 const report = {
   ...{ node: 'h1', status: 'alive', engineErrors: [], exits: [], changes: [], problems: [], omittedContainers: 0 },
-  containers: [reported('web-1', { services: [{ id: web.Service.ID, name: 'web' }] })],
+  containers: [reported('web-1', { services: [{ id: web.Service.ID, name: 'web', containerPort: '80/tcp' }] })],
 };
 const isolated: Scene = {
   instances: [{ ...web, Node: { Node: 'h1', Address: '10.0.0.1' } }],
-  api: { 'internal/ui/hosts': { isSupported: true, hosts: [report] } },
+  api: {
+    'internal/ui/hosts': { isSupported: true, hosts: [report] },
+    'agent/registrator': { engines: [{ status: { engine: { state: 'up' } }, containers: report.containers }] },
+  },
   caller: container('app', { Env }),
   neighbors: [container('web-1', { Env, networks: { other: '172.19.0.2' } })],
   fromCaller: { [`${virtual}:80`]: 'timed out' },
