@@ -5,8 +5,7 @@
 export interface FileStore {
   /**
    * Returns the file's text, or undefined when there is none. A file that is not UTF-8 is an error, because an operator
-   * has edited it or it is damaged. With `lenient`, invalid bytes become U+FFFD instead. A file with a run of zero bytes,
-   * as after a power cut, is always read in that way, and the caller's parser must reject it.
+   * has edited it or it is damaged. With `lenient`, invalid bytes become U+FFFD instead.
    */
   read(path: string, options?: { readonly lenient: boolean }): Promise<string | undefined>;
   /**

@@ -3,7 +3,7 @@
  * `peers.json` in the Raft directory. At startup, the server applies all log entries, committed or not, writes a
  * snapshot with the new configuration and continues with an empty log.
  */
-import { decodeStoredText, GoJsonError, parseJsonFile } from '../../base/codec/index.ts';
+import { decodeText, GoJsonError, parseJsonFile } from '../../base/codec/index.ts';
 import type { Clock, Disk, Logger } from '../../base/interfaces/index.ts';
 import { messageOf, splitServerAddress } from '../../base/lib/index.ts';
 import {
@@ -121,7 +121,7 @@ async function readFile(disk: Disk, path: string): Promise<Uint8Array> {
 export function parsePeers(content: Uint8Array | string): Configuration {
   let peers: unknown;
   try {
-    peers = parseJsonFile(typeof content === 'string' ? content : decodeStoredText(content));
+    peers = parseJsonFile(typeof content === 'string' ? content : decodeText(content));
   } catch (error) {
     const place = error instanceof GoJsonError ? ` (line ${error.line}, column ${error.column})` : '';
     throw new ConfigurationError(`the file is not valid JSON: ${messageOf(error)}${place}`);

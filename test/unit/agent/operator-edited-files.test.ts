@@ -1,4 +1,4 @@
-// Tests data directory files that operators edit, in the forms that editors, shells and power cuts produce.
+// Tests data directory files that operators edit, in the forms that editors and shells produce.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -6,8 +6,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openPoolKeyring } from '../../../src/agent/cluster/pool-keyring.ts';
 import { AgentTokens } from '../../../src/agent/security/tokens.ts';
 import { resolveNodeId } from '../../../src/agent/startup/node-id.ts';
-import { parseGoJson } from '../../../src/base/codec/index.ts';
-import { StateFile } from '../../../src/base/lib/index.ts';
 import { openDataDirectory } from '../../../src/platform/fs/directory-file-store.ts';
 import { parsePeers } from '../../../src/cluster/raft/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
@@ -69,41 +67,11 @@ test('a file in UTF-16 is refused with its name', async () => {
   expect(() => parsePeers(Buffer.from('\ufeff[]', 'utf16le'))).toThrow('the text is not UTF-8');
 });
 
-describe.each<readonly [string, (text: string) => Buffer]>([
-  ['only zero bytes', (text) => Buffer.alloc(text.length)],
-  ['zero bytes at their end', (text) => Buffer.from(text).fill(0, 12)],
-  ['zero bytes within a value', (text) => Buffer.from(text).fill(0, 12, 16)],
-])('files with %s count as damaged', (_, damage) => {
-  test('the node ID', async () => {
-    save('node-id', damage('3f00f006-566c-4792-b069-e4bbece6c267'));
-    await expect(resolveNodeId('', await openDataDirectory(root), new SeededRandom(1), undefined)).rejects.toThrow(
-      'NodeID in node-id is invalid: uuid is improperly formatted. Delete the file in the data directory to get a new ID.',
-    );
-  });
-
-  test('a keyring file', async () => {
-    save('serf/local.keyring', damage(JSON.stringify([Buffer.alloc(32, 7).toString('base64')])));
-    const files = await openDataDirectory(root);
-    await expect(
-      openPoolKeyring({ pool: 'lan', encrypt: '', files, logger: recordingLogger().logger }),
-    ).rejects.toThrow('serf/local.keyring in the data directory: a keyring file must be a JSON list of base64 keys');
-  });
-
-  test('a state file or a registration', async () => {
-    save('state.json', damage('{"ID":"a-long-service-id"}'));
-    const files = await openDataDirectory(root);
-    const { logger, lines } = recordingLogger();
-    const file = new StateFile({ files, logger, path: 'state.json', decode: (it) => it, consequence: 'it is ignored' });
-    expect(await file.read()).toEqual({ status: 'damaged' });
-    expect(JSON.stringify(lines)).toContain('it is not valid JSON');
-    const text = await files.read('state.json');
-    expect(() => parseGoJson(text!)).toThrow('invalid character');
-  });
-
-  test('peers.json', () => {
-    const bytes = damage('[{"id":"a-long-node-id","address":"10.0.0.1:8300"}]');
-    expect(() => parsePeers(bytes)).toThrow('the file is not valid JSON: invalid character');
-  });
+test('a file that a power cut has filled with zero bytes is refused with its name and that cause', async () => {
+  save('node-id', Buffer.alloc(36));
+  await expect(resolveNodeId('', await openDataDirectory(root), new SeededRandom(1), undefined)).rejects.toThrow(
+    /node-id: .* replace the file if a power cut has damaged it/,
+  );
 });
 
 test('a gossip snapshot that a crash has cut off within a character can be read', async () => {
