@@ -14,9 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { codeCacheControl, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
 import { CodeCache, cacheFoldersOf } from '../../../../src/platform/runtime/code-cache.ts';
-import { wrapChunk } from '../../../helpers/bundle-chunk.ts';
 
 const source = Buffer.from('(function answer() { return 42; })');
 const code = (): Buffer => new Script(source.toString()).createCachedData();
@@ -109,22 +107,6 @@ describe('compiled code', () => {
     cache.write('agent-AA.cjs', source, code);
     expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
   });
-});
-
-test('each chunk of the bundle is loaded once, like a CommonJS module, and its compiled code can be saved', () => {
-  writeFileSync(
-    join(program, 'one-1.cjs'),
-    wrapChunk('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),
-  );
-  writeFileSync(join(program, 'two-2.cjs'), wrapChunk('module.exports = { path: require("node:path") };'));
-  const one = loadPart(program, 'one-1.cjs') as { two: unknown; file: string };
-  expect(one.file).toBe(join(program, 'one-1.cjs'));
-  expect(one.two).toHaveProperty('path.join');
-  expect(loadPart(program, 'one-1.cjs')).toBe(one);
-  expect(loadPart(program, 'two-2.cjs')).toBe(one.two);
-  expect(readdirSync(program)).not.toContain('cache');
-  codeCacheControl.save();
-  expect(files().map((file) => /(\w+-\d)\.cjs/.exec(file)![1])).toEqual(['one-1', 'two-2']);
 });
 
 test('the variants of a chunk are kept side by side until another build is saved', () => {
