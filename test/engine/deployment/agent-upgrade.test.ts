@@ -57,8 +57,12 @@ describe.skipIf(skipReason !== undefined)(`the tutorial's cluster of ${previousV
 
   async function expectNoHarm({ image }: Release, version: string): Promise<void> {
     const writer = await startWriter(`rows_${version.replaceAll('.', '_')}`);
+    const leader = /leader_addr = (\S+):/.exec(await type('portolan host cli info'))![1];
     const startMs = Date.now();
-    await type(`PORTOLAN_IMAGE=${image} portolan host upgrade`);
+    const upgradeOutput = await type(`PORTOLAN_IMAGE=${image} portolan host upgrade 2>&1`);
+    const order = [...upgradeOutput.matchAll(/==> (\S+): starting the agent/g)].map(([, address]) => address);
+    console.log(`the leader was ${leader}, and the order was ${order.join(', ')}`);
+    expect.soft(order.at(-1), 'the last upgraded server').toBe(leader);
     await deployment.untilHealthy();
     await Promise.all([untilBothAnswer(), writer.waitForRows()]);
 
