@@ -34,6 +34,7 @@ import { debug } from './commands/agent/debug.ts';
 import { deploymentLock } from './commands/deployment/lock.ts';
 import { deploymentPlan } from './commands/deployment/plan.ts';
 import { deploymentProbe } from './commands/deployment/probe.ts';
+import { deploymentRedact } from './commands/deployment/redact.ts';
 import { deploymentVerdict } from './commands/deployment/verdict.ts';
 import { doctor } from './commands/containers/doctor.ts';
 import { drain } from './commands/services/drain.ts';
@@ -97,6 +98,7 @@ export const internalCommands: readonly Command[] = [
   deploymentLock,
   deploymentPlan,
   deploymentProbe,
+  deploymentRedact,
   deploymentVerdict,
 ];
 

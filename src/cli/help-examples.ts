@@ -69,6 +69,7 @@ export const examples: Readonly<Record<string, string>> = {
   'deployment-lock': 'deployment-lock -id=1 -holder=me shop',
   'deployment-plan': 'deployment-plan -service=web < report.txt',
   'deployment-probe': 'deployment-probe -timeout=1m db:5432',
+  'deployment-redact': 'deployment-redact < web.log',
   'deployment-verdict': 'deployment-verdict -await=running -stable=5s shop-worker-1',
   doctor: 'doctor db:5432 -from shop-web-1',
   drain: 'drain -wait=15s shop-1',

@@ -63,10 +63,10 @@ describe('help', () => {
   });
 });
 
-test.each(['deployment-lock', 'deployment-plan', 'deployment-probe', 'deployment-verdict'])(
+test.each(['deployment-lock', 'deployment-plan', 'deployment-probe', 'deployment-redact', 'deployment-verdict'])(
   'the internal command %s has help, but is not listed, completed or suggested',
   async (name) => {
-    expect((await run([name, '-help'])).stdout).toContain(`Usage: portolan ${name} `);
+    expect((await run([name, '-help'])).stdout).toMatch(new RegExp(`^Usage: portolan ${name}\\s`));
     const { stderr } = await run([name.slice(0, -1)]);
     expect(stderr).toMatch(/Available commands are:\n +deploy .*\n +app .*\n +host /);
     expect(stderr).not.toContain(name);
