@@ -3,6 +3,7 @@
  * Ports are selected later, in `ports/port-filter.ts`.
  */
 import type { ContainerInspect } from '../../../base/interfaces/index.ts';
+import { shortIdLength } from '../../../base/model/index.ts';
 import {
   composeLabels,
   type ContainerFacts,
@@ -10,7 +11,6 @@ import {
   hasHealthcheck,
   labelsOf,
   matchesGlob,
-  shortIdLength,
 } from '../container/container-facts.ts';
 import { type EffectiveVariables, generalVariablesOf, isTrue, type Variable, type Variables } from '../labels/parse.ts';
 import { matchesTerm } from '../options/selector.ts';

@@ -1,7 +1,7 @@
 /** The page for one service instance on any node, with its checks, tags, metadata and maintenance controls. */
 import type { JSX } from 'preact';
 import type { AgentSelf, RegistratorView } from '../../../http/index.ts';
-import { type CheckServiceNode, nodeMaintenanceIn, readServiceMeta } from '../../../base/model/index.ts';
+import { type CheckServiceNode, nodeMaintenanceIn, readServiceMeta, shortIdLength } from '../../../base/model/index.ts';
 import {
   containerOfInstance,
   count,
@@ -42,9 +42,6 @@ import { LogsCommand } from '../host/logs-command.tsx';
 import { displayedMetadata } from './displayed-metadata.ts';
 import { LocalMaintenance } from './local-maintenance.tsx';
 import { RemoteMaintenance } from './remote-drain-instructions.tsx';
-
-/** The length of a container ID as the Docker CLI displays it. */
-const shortIdLength = 12;
 
 export function InstancePage(props: {
   readonly service: string;

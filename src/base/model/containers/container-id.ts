@@ -1,0 +1,2 @@
+/** The length of a container ID as the Docker CLI displays it, in characters. */
+export const shortIdLength = 12;
