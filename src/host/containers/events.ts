@@ -66,9 +66,12 @@ export function applyEvent(entry: Entry, event: LedgerEvent, now: Instant, all: 
       exit.removedMs = nowMs;
       const isImmediate = sinceExitMs < correctionMs;
       // `docker rm -f` begins like `docker kill`.
-      if (exit.ending === 'killed') return correct('stopped', isImmediate);
-      // A user who removes a failed container has seen the failure, but a removal by `--rm` must not hide it.
-      return isImmediate && exit.mayRemoveItself === true ? [] : correct('stopped', false);
+      if (exit.ending === 'killed' && isImmediate) return correct('stopped', true);
+      // A user who removes a failed container has seen the failure. An immediate removal must not hide it, because it
+      // comes from `--rm` or from a supervisor, such as a systemd unit with `ExecStopPost=docker rm`.
+      if (isImmediate && exit.mayRemoveItself === true) return [];
+      exit.endingBeforeRemoval ??= exit.ending;
+      return correct('stopped', false);
     }
   }
 }

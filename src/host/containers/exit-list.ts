@@ -27,7 +27,9 @@ export function listExits(entries: Iterable<Entry>, nowMs: number): { exits: Con
     const crashes = countCrashes(series, workload);
     const subject = { id, container, image, services, ...workload };
     const states = { hasRestarted: restartedMs !== undefined, isRemoved: removedMs !== undefined };
-    exits.push({ ...subject, at, exitCode, cause, ...states, ...(crashes > 1 && { crashes }) });
+    const causeBeforeRemoval = reportedCause({ ...exit, ending: exit.endingBeforeRemoval ?? exit.ending }) ?? cause;
+    const details = { ...(crashes > 1 && { crashes }), ...(causeBeforeRemoval !== cause && { causeBeforeRemoval }) };
+    exits.push({ ...subject, at, exitCode, cause, ...states, ...details });
   }
   // Orderly exits must not displace a failure that lasts.
   const isOver = ({ cause, hasRestarted }: ContainerExit): number => Number(hasRestarted || !isFailedExit(cause));

@@ -27,6 +27,8 @@ export interface Exit {
   hadMemoryKill?: boolean;
   restartedMs?: number;
   removedMs?: number;
+  /** A removal changes `ending` to `stopped`. This is the earlier value, unless the removal has caused the exit. */
+  endingBeforeRemoval?: Ending;
   /** Set if the run has failed, until a user intervenes: the consecutive failures up to this one, and whose they are. */
   failure?: (NonNullable<TimelineEvent['restartLoop']> & { readonly workload: Workload }) | undefined;
 }

@@ -8,6 +8,7 @@ import {
   type ContainerExit,
   type ContainerVerdict,
   isBroken,
+  isFailedExit,
   mayBelongTo,
   type ReceivedHostReport,
   type ReportedContainer,
@@ -42,10 +43,8 @@ export function absenceFindings(
       .toReversed()
       .filter(({ id, container, hasRestarted }) => !hasRestarted && !unstarted.has(id) && isFirst(container))
       .map((exit): Finding => {
-        const { id, container, services, cause, at, exitCode, isRemoved } = exit;
-        const when = ago(at, nowMs);
-        const how =
-          cause === 'stopped' ? `${faultLabelOf(cause)} ${when}` : `exited ${when}, with exit code ${exitCode}`;
+        const { id, container, services, isRemoved } = exit;
+        const how = describeEnd(exit, nowMs);
         return {
           ...common,
           code: 'container_stopped',
@@ -60,6 +59,13 @@ export function absenceFindings(
     const { containers: neighbors } = completeReport?.node === node ? completeReport : report;
     return [...ended, ...others.map((container) => ({ ...common, ...explain(name, container, report, neighbors) }))];
   });
+}
+
+function describeEnd(exit: ContainerExit, nowMs: number): string {
+  const cause = exit.causeBeforeRemoval ?? exit.cause;
+  const when = ago(exit.at, nowMs);
+  if (cause === 'stopped') return `${faultLabelOf(cause)} ${when}`;
+  return `${isFailedExit(cause) ? faultLabelOf(cause) : 'exited'} ${when}, with exit code ${exit.exitCode}`;
 }
 
 function remedyForEnded(

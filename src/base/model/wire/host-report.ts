@@ -143,6 +143,7 @@ export const hostReport = record<HostReport>({
       at: timeMs,
       exitCode: int,
       cause: text<ContainerExit['cause']>(),
+      causeBeforeRemoval: optOmitEmpty(text<ContainerExit['cause']>()),
       crashes: optOmitEmpty(uint),
       hasRestarted: bool,
       isRemoved: bool,

@@ -92,6 +92,21 @@ test("a new container's service is found before the leader has the host's report
   expect(dialed).not.toEqual([]);
 });
 
+test.each([
+  [3, /app-1 of app on \S+ crashed .*, with exit code 3, and was removed/],
+  [0, /app-1 of app on \S+ exited .*, with exit code 0, and was removed/],
+])('a container that exits with the code %i and is removed later is not called stopped', async (exitCode, says) => {
+  const host = await start([]);
+  const { engine, clock } = host.agent;
+  const id = engine.run({ name: 'app-1', labels: { SERVICE_NAME: 'app' }, exposed: ['80/tcp'] });
+  await host.settle();
+  engine.die(id, exitCode);
+  await clock.advance(10_000);
+  engine.remove(id);
+  await host.settle();
+  expect((await ask(host, 'app')).output).toMatch(says);
+});
+
 describe('a container that has ended and never had a service', () => {
   const published = { published: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
   const crash = (engine: FakeEngine, id: string) => engine.die(id, 1);

@@ -34,6 +34,18 @@ test.each([
   expect(await play(script)).toMatchObject([{ container: 'a', services: ['orders'], cause }]);
 });
 
+test.each([
+  ['die 1, wait 5, destroy', 'crashed'],
+  ['oom, die 137, wait 5, destroy', 'out-of-memory'],
+  ['kill 9, die 137, wait 5, destroy', 'killed'],
+  ['die 0, wait 5, destroy', 'finished'],
+  ['kill 9, die 137, destroy', undefined],
+  ['kill 15, die 143, stop, wait 5, destroy', undefined],
+])('after "%s", the cause before the removal is %s', async (script, causeBeforeRemoval) => {
+  const [exit] = await play(script);
+  expect([exit!.cause, exit!.causeBeforeRemoval]).toEqual(['stopped', causeBeforeRemoval]);
+});
+
 test('a killed container is not listed while it may be part of docker rm -f', async () => {
   const host = await PlayedHost.play('kill 9, die 137, wait 1');
   expect([host.exits, host.verdict.fault]).toEqual([[], undefined]);
