@@ -1,5 +1,5 @@
 /**
- * Removes the assumptions about the machine's speed from the recorded HTTP scenarios. Minimum response times stay,
+ * Removes the assumptions about the machine's speed and about chance from the recorded HTTP scenarios. Minimum response times stay,
  * because a slow machine cannot violate them. The timers themselves are tested on the virtual clock, in
  * unit/host/checks/check-manager, unit/cluster/server/endpoints/session, unit/cluster/server/forwarding and the tests of blocking queries.
  */
@@ -13,13 +13,27 @@ interface Step {
   readonly expect?: { status?: number; minMs?: number; maxMs?: number };
 }
 
+/**
+ * The interval of a check that must not run, in hours. Its first run comes at a random time within the interval, and its
+ * nanoseconds must be a safe integer.
+ */
+const idleIntervalHours = 2_500;
+
 /** The scenarios that must send a request before a short timer of the agent expires, each with its adaptation. */
 const timerScenarios: Readonly<Record<string, (steps: readonly Step[]) => Step[]>> = {
   // The requests that must arrive between two runs of the check are omitted.
   'agent-check-thresholds.json': (steps) =>
     steps.filter(({ sleep, about }) => sleep === undefined && about?.startsWith('not enough runs yet') !== true),
+  // The status must be read between an update and the expiry.
+  'agent-check-ttl-expiry.json': (steps) => withText(steps, { '"1500ms"': '"8s"' }),
+  // Portolan runs a critical check after a second, so the check whose initial output is read starts with a warning.
+  'agent-service-snake.json': (steps) =>
+    withText(steps, { '"interval":"10m"': `"interval":"${idleIntervalHours}h"`, '"critical"': '"warning"' }),
   // The node must be deregistered before the query times out.
-  'blocking-lists.json': (steps) => JSON.parse(JSON.stringify(steps).replace('&wait=1s"', '&wait=4s"')) as Step[],
+  'blocking-lists.json': (steps) => withText(steps, { '&wait=1s"': '&wait=4s"' }),
+  // The initial status of the HTTP check is read.
+  'json-decoding.json': (steps) =>
+    withText(steps, { '"Interval":600000000000': `"Interval":${idleIntervalHours * 3600e9}` }),
   // The lock delay outlasts the scenario, so the sleep and the acquisition that follows it are omitted.
   'session-lock-delay.json': (steps) => withSetting(steps, 'LockDelay', '60s').toSpliced(sleepIndex(steps), 2),
   // The session is destroyed after its renewal instead of expiring, which has the same effects.
@@ -36,6 +50,16 @@ const timerScenarios: Readonly<Record<string, (steps: readonly Step[]) => Step[]
 };
 
 const sleepIndex = (steps: readonly Step[]): number => steps.findIndex(({ sleep }) => sleep !== undefined);
+
+/** Replaces texts in the JSON of requests and of expected responses. Each must occur. */
+function withText(steps: readonly Step[], replacements: Readonly<Record<string, string>>): Step[] {
+  let text = JSON.stringify(steps);
+  for (const [recorded, replacement] of Object.entries(replacements)) {
+    if (!text.includes(recorded)) throw new Error(`The scenario does not contain ${recorded}`);
+    text = text.replaceAll(recorded, replacement);
+  }
+  return JSON.parse(text) as Step[];
+}
 
 /** Replaces each value of the setting that is a whole number of seconds, in requests and in expected responses. */
 function withSetting(steps: readonly Step[], setting: string, seconds: string): Step[] {
