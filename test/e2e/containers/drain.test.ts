@@ -1,15 +1,18 @@
 // Tests draining with the built agent and a mock engine: stop signals, `portolan drain`, and names in `portolan maint`.
 import { execFile } from 'node:child_process';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { NodeService } from '../../../src/base/model/index.ts';
 import { bundle } from '../../helpers/agents/bundle.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { untilSaved } from '../../helpers/agents/saved-files.ts';
 import type { MockContainer } from '../../helpers/mocks/mock-engine.ts';
 import { waitUntil } from '../../helpers/wait.ts';
+import { CommandProcess } from '../commands/command-process.ts';
 
 const signals = { hup: 1, quit: 3, term: 15, winch: 28 };
 const acl = { enabled: true, default_policy: 'allow', tokens: { master: 'root' } };
+/** Stops the monotonic clock of a command until its standard input ends, so that its wait cannot end earlier. */
+const stoppedClock = `performance.now = () => 0; process.stdin.resume().on('end', () => delete performance.now);`;
 
 let host: ContainerHost;
 let nextPort = 8000;
@@ -129,11 +132,15 @@ describe('portolan drain', () => {
 
   test('drain fails if the container is back in service after the wait', async () => {
     const id = await run('returning');
-    const draining = cli('drain', '-wait=3s', 'returning');
+    const preload = `--import=data:text/javascript,${encodeURIComponent(stoppedClock)}`;
+    const args = [preload, bundle, 'drain', '-wait=100ms', 'returning'];
+    const draining = new CommandProcess(host.agent, process.execPath, args);
+    onTestFinished(() => draining.signal('SIGKILL'));
     await waitForPassing('returning', []);
     host.engine.restart('returning');
     await waitForPassing('returning', [id]);
-    expect(await draining).toMatchObject({ code: 1, stderr: expect.stringContaining('is no longer drained') });
+    draining.child.stdin.end();
+    expect(await draining.result()).toMatchObject({ code: 1, stderr: expect.stringContaining('is no longer drained') });
   });
 
   test('drain does not warn because another host has chosen the same port', async () => {
