@@ -105,6 +105,8 @@ describe('the example service', () => {
 
   test('two agents each check their own example', async () => {
     const agents = await Promise.all([startAgent([exampleFlag]), startAgent([exampleFlag])]);
+    // An agent whose attempt to reach Docker is slow prints the usage hint first, and the example's lines later.
+    await waitUntil('the examples', () => agents.every(({ log }) => log.includes('fail and recover')));
     const urls = agents.map(({ log }) => exampleUrlIn(log));
     expect(urls[0]).not.toBe(urls[1]);
     for (const [index, agent] of agents.entries()) {
