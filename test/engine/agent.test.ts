@@ -57,6 +57,8 @@ describe.skipIf(skip)('an agent with a real engine', () => {
     const [entry] = await instances('one', 1);
     expect(entry!.Service).toMatchObject({ Address: engine.hostAddress, Port: 8081 });
     expect(entry!.Service.ID).toMatch(/:hello:80$/);
+    // The service is critical until the agent has seen that its port listens.
+    await expect.poll(async () => (await agent.get('/v1/health/service/one?passing')).json).toHaveLength(1);
     const srv = await agent.dns('one.service.consul', 'SRV');
     expect(srv).toHaveLength(1);
     expect(srv[0]).toMatchObject({ type: 'SRV', data: { port: 8081 } });
