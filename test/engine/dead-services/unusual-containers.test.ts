@@ -43,12 +43,11 @@ const healthy: Record<string, Setup> = {
   'removed-sidecar': (publish) => [
     [publish, '--name=redirected', ...shell(httpd(8080))],
     [
-      '--rm',
+      '--name=sidecar',
       '--label=SERVICE_IGNORE=true',
       '--network=container:redirected',
       '--cap-add=NET_ADMIN',
-      // An agent cannot inspect a container that is gone before it has handled the start.
-      ...withTools(`${redirect}; sleep 5`),
+      ...withTools(`${redirect}; exec sleep 1000000`),
     ],
   ],
   restricted: (publish) => [
@@ -110,6 +109,8 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('unusual 
 
     for (const name of Object.keys(healthy).filter((each) => each !== 'server-elsewhere'))
       await waitUntil(`a response of ${name}`, () => responds(engine.hostAddress, hostPorts.get(name)!), waitMsMax);
+    // An agent cannot inspect a container that is gone before it has handled the start, so the sidecar stays until now.
+    await engine.docker('rm', '--force', 'sidecar');
     await sleep(5_000);
     expect(await listed([...Object.keys(healthy), ...Object.keys(dead)])).toEqual([
       ...allHealthy,
