@@ -27,7 +27,12 @@ for (const kind of ['portolan', 'consul'] as const) {
         network: new Network(),
         consul: needs!.consul,
         config: { acl: { ...acl, tokens: { default: token } } },
-        serverConfig: { bootstrap_expect: 2, acl: { ...acl, tokens: { master: token, default: token } } },
+        serverConfig: {
+          bootstrap_expect: 2,
+          acl: { ...acl, tokens: { master: token, default: token } },
+          // With the lowest multiplier, a short pause of the follower makes the leader step down and fail a write.
+          performance: { raft_multiplier: 10 },
+        },
       });
       server = cluster.add({ name: 's1', kind, server: true });
       cluster.add({ name: 's2', kind, server: true });
