@@ -163,7 +163,8 @@ export class RecordedAgent extends AgentLauncher {
         // command before it has started.
         const interrupt = (): boolean => child.kill('SIGINT');
         let timer = setTimeout(interrupt, firstOutputMs);
-        for (const stream of [child.stdout!, child.stderr!]) {
+        // A command that fails exits by itself, and a signal during a slow exit would replace its exit code.
+        for (const stream of capture.exit === 0 ? [child.stdout!, child.stderr!] : []) {
           stream.once('data', () => {
             clearTimeout(timer);
             if (child.exitCode === null) timer = setTimeout(interrupt, capture.interruptMs);
