@@ -3,10 +3,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { examples } from '../../../src/cli/help-examples.ts';
 import { readCapture } from '../../helpers/golden/cli-capture.ts';
 import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from '../../helpers/components/cli.ts';
+import { useStallTolerantTimers } from './stall-tolerant-timers.ts';
 
 const agents: FakeAgent[] = [];
 afterEach(async () => {
@@ -607,6 +608,8 @@ test('members -wan prints nothing and exits with code 2 when the agent returns n
 });
 
 describe('health', () => {
+  beforeEach(useStallTolerantTimers);
+
   test.each([
     [{ json: '127.0.0.1:8300' }, 0, 'Leader: 127.0.0.1:8300\n', ''],
     [{ json: '' }, 1, '', 'The agent is running, but the cluster has no leader\n'],

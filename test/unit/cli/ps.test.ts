@@ -19,7 +19,8 @@ import {
 } from '../../helpers/components/cli.ts';
 
 let agent: FakeAgent | undefined;
-beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now }));
+// The timers stand still too, so that a stall of the process cannot expire the request timeouts of 2 s.
+beforeEach(() => void vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'], now }));
 afterEach(async () => {
   vi.useRealTimers();
   await agent?.close();

@@ -1,7 +1,9 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { fakeAgent, type FakeAgent } from '../../helpers/components/cli.ts';
+import { useStallTolerantTimers } from './stall-tolerant-timers.ts';
 
 let agent: FakeAgent | undefined;
+beforeEach(useStallTolerantTimers);
 afterEach(() => agent?.close());
 
 function instance(ID: string, container: string, ...checks: readonly object[]): object {
