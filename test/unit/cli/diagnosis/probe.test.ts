@@ -1,6 +1,6 @@
 // Tests the probe of `doctor NAME`, and the container in which it runs.
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { nodeSystem, probeCall, type ProbeRequest } from '../../../../src/cli/diagnosis/index.ts';
 import { losesLargePackets } from '../../../../src/cli/diagnosis/probe/packet-size.ts';
@@ -205,6 +205,8 @@ describe("the probe's container", () => {
   });
 });
 
+const startSocketTimer = Reflect.get(Socket.prototype, 'setTimeout');
+
 test.each([
   [
     'an error message and closes',
@@ -219,6 +221,12 @@ test.each([
   ],
   ['nothing and closes', (socket: Socket) => socket.end(), { result: 'closed' }],
 ])('a real connection to a server that sends %s', async (_, greet, expected) => {
+  // A stall of the process could outlast the 250 ms for which the probe watches a connection. That time therefore begins
+  // only when the data has been read, and never if the probe must see the close.
+  const setTimeoutSpy = vi.spyOn(Socket.prototype, 'setTimeout').mockImplementation(function (this: Socket, delayMs) {
+    return expected.result === 'closed' ? this : this.once('data', () => startSocketTimer.call(this, delayMs));
+  });
+  onTestFinished(() => setTimeoutSpy.mockRestore());
   const server = createServer((socket) => greet(socket.on('error', () => undefined)));
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
