@@ -1,5 +1,6 @@
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { emptyConnect, emptyProxy, type HealthCheck, type NodeService } from '../../../../src/base/model/index.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
 import { type Harness, listen, receiveUntil, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);
@@ -365,7 +366,7 @@ describe('reads', () => {
     const request = `GET /v1/agent/metrics/stream HTTP/1.1\r\nHost: x\r\nContent-Type: ${type}\r\n\r\n`;
     const received = await receiveUntil(port, request, '"t2"}\n');
     expect(received).toContain('{"Timestamp":"t1"}\n');
-    await vi.waitFor(() => expect(listeners.size).toBe(0));
+    await waitUntil('the removal of the listener', () => listeners.size === 0);
     // Newer API clients send a Content-Type header with this request. Without that header, the request gets a 404, as
     // it would from Consul 1.8.
     expect(await get('/v1/agent/metrics/stream')).toMatchObject({ status: 404, body: '' });
