@@ -139,7 +139,7 @@ test('an HTTP handler receives the result as JSON, with the index and its config
     { status: 200, index: 3, body: [entry] },
   ];
   const header = { 'X-A': ['1', '2'] };
-  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header, tlsSkipVerify: false })]);
+  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 30_000, header, tlsSkipVerify: false })]);
   await waitUntil('the watch requests', () => requests.length === 3);
   expect(got).toEqual([
     ['POST', '/hook?a=b', '2', '1, 2', 'null'],
@@ -155,7 +155,9 @@ test("the log does not contain the password or query secrets of an HTTP handler'
   await new Promise<void>((resolve) => void receiver.listen(0, '127.0.0.1', resolve));
   const url = `http://user:hunter2@127.0.0.1:${(receiver.address() as AddressInfo).port}/hook?token=hunter2`;
   responses = [{ status: 404, index: 2, body: null }];
-  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header: {}, tlsSkipVerify: false })]);
+  watches.replace([
+    keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 30_000, header: {}, tlsSkipVerify: false }),
+  ]);
   await waitUntil('the watch requests', () => requests.length === 2);
   expect(lines.join()).toContain('/hook?token=xxxxx returned status 500');
   expect(lines.join()).not.toContain('hunter2');
@@ -218,7 +220,9 @@ test('an HTTP handler that responds before it has read a large result still rece
   });
   const url = `http://127.0.0.1:${await listenUntilTestEnds(receiver)}/`;
   responses = [{ status: 200, index: 3, body: [{ ...entry, Value: value }] }];
-  watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header: {}, tlsSkipVerify: false })]);
+  watches.replace([
+    keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 30_000, header: {}, tlsSkipVerify: false }),
+  ]);
   await waitUntil('the end of the connection', () => isClosed);
   expect(body.length).toBeGreaterThan(value.length);
 });

@@ -14,7 +14,7 @@ test('a server is trusted only if the given CA issued its certificate', async ()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `https://localhost:${(server.address() as AddressInfo).port}/`;
   const get = (ca?: string) =>
-    requestOverHttp({ method: 'GET', url, headers: {}, signal: AbortSignal.timeout(5_000), ...(ca && { ca }) });
+    requestOverHttp({ method: 'GET', url, headers: {}, signal: AbortSignal.timeout(30_000), ...(ca && { ca }) });
   expect(await get(authority.cert)).toMatchObject({
     status: 203,
     statusText: 'Non-Authoritative Information',

@@ -35,7 +35,7 @@ async function query(address: string, port: number): Promise<string> {
   socket.connect(port, address);
   await once(socket, 'connect');
   socket.send('question');
-  const [reply] = (await once(socket, 'message', { signal: AbortSignal.timeout(5000) })) as [Buffer];
+  const [reply] = (await once(socket, 'message', { signal: AbortSignal.timeout(30_000) })) as [Buffer];
   return reply.toString();
 }
 

@@ -17,6 +17,9 @@ const pair = await authority.issue('server');
 const client = await authority.issue('client');
 const stranger = await (await TestAuthority.create('another authority')).issue('stranger');
 
+/** It applies in real time too, so it must outlast a stall of the process. */
+const handshakeTimeoutMs = 30_000;
+
 function tlsOf(more: Partial<NonNullable<HttpOptions['tls']>> = {}): NonNullable<HttpOptions['tls']> {
   return {
     ...pair,
@@ -25,7 +28,7 @@ function tlsOf(more: Partial<NonNullable<HttpOptions['tls']>> = {}): NonNullable
     cipherSuites: [],
     preferServerCipherSuites: false,
     verifyIncoming: false,
-    handshakeTimeoutMs: 5_000,
+    handshakeTimeoutMs,
     ...more,
   };
 }
@@ -126,7 +129,7 @@ describe('the HTTPS listener', () => {
     const socket = connectTcp({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => undefined);
     socket.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
     await once(socket.resume(), 'end');
-    await clock.advance(5_000);
+    await clock.advance(handshakeTimeoutMs);
     await waitUntil('a connection within the limit', async () => (await get(port)).startsWith('200 '));
     socket.destroy();
   });

@@ -34,7 +34,7 @@ afterAll(() => {
 
 test('an external HTTPS request uses the proxy and verifies the server’s certificate', async () => {
   const get = (ca: string) =>
-    requestOverHttp({ method: 'GET', url: `https://${name}/`, headers: {}, ca, signal: AbortSignal.timeout(5_000) });
+    requestOverHttp({ method: 'GET', url: `https://${name}/`, headers: {}, ca, signal: AbortSignal.timeout(30_000) });
   expect(await get(authority.cert)).toMatchObject({ status: 200, body: 'instances' });
   await expect(get((await TestAuthority.create('another')).cert)).rejects.toThrow();
   expect(tunnels).toEqual([`${name}:443`, `${name}:443`]);

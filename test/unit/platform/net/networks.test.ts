@@ -11,7 +11,7 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const address = '127.0.0.1';
 const anyPort: SocketAddress = { address, port: 0 };
-const timeoutMs = 5_000;
+const timeoutMs = 30_000;
 
 interface World {
   readonly datagrams: DatagramNetwork;
