@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { lookup, Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { connect, isIP } from 'node:net';
-import type { Clock } from '../../../base/interfaces/index.ts';
-import { hostPort, portMax } from '../../../base/lib/index.ts';
+import type { Clock, Timer } from '../../../base/interfaces/index.ts';
+import { hostPort, portMax, startTimeout } from '../../../base/lib/index.ts';
 import type { InterfaceAddress } from '../../../base/model/index.ts';
 import { interfacesOnRoutes } from '../../../platform/net/no-carrier-interfaces.ts';
 import { SystemClock } from '../../../platform/system-clock.ts';
@@ -95,25 +95,33 @@ function tryConnection({ host, port }: Endpoint, localPort?: number): Promise<At
   if (!Number.isInteger(port) || port < 1 || port > portMax)
     return Promise.resolve({ host, port, result: 'unreachable' });
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: timeoutMs, ...(localPort !== undefined && { localPort }) });
+    const socket = connect({ host, port, ...(localPort !== undefined && { localPort }) });
     let source: string | undefined;
     let greeting: string | undefined;
+    let timer: Timer | undefined;
     const finish = (result: Connection): void => {
+      timer?.cancel();
       socket.destroy();
       resolve({ host, port, result, source, greeting });
     };
+    // After a stall of this process, the socket's own timeout would fire before the server's response is read.
+    const finishAfter = (delayMs: number, result: Connection): void => {
+      timer?.cancel();
+      timer = startTimeout(nodeSystem.clock, delayMs, () => finish(result));
+    };
+    finishAfter(timeoutMs, 'timed out');
     socket.on('connect', () => {
       source = socket.localAddress ?? '';
-      socket.setTimeout(watchMs);
+      finishAfter(watchMs, 'connected');
     });
     // A binary protocol such as MySQL's has its text after a header.
     socket.on('data', (data) => {
       const isFirst = socket.bytesRead === data.length;
       if (isFirst) greeting = /[ -~]{4,160}/.exec(data.toString('latin1'))?.[0];
       if (!isFirst || !errorWords.test(greeting ?? '')) finish('connected');
+      else finishAfter(watchMs, 'connected');
     });
     socket.on('end', () => finish('closed'));
-    socket.on('timeout', () => finish(source === undefined ? 'timed out' : 'connected'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>
       finish(source === undefined ? failureOf(code, host) : 'closed'),
     );
@@ -132,11 +140,11 @@ function isDatagramRefused({ host, port }: Endpoint, bytes: number): Promise<boo
   return new Promise((resolve) => {
     const socket = createSocket('udp4');
     const finish = (result: boolean): void => {
-      clearTimeout(timer);
+      timer.cancel();
       socket.close();
       resolve(result);
     };
-    const timer = setTimeout(finish, datagramWaitMs, false);
+    const timer = startTimeout(nodeSystem.clock, datagramWaitMs, () => finish(false));
     socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED'));
     // Only a connected socket learns of the refusal.
     socket.on('connect', () => socket.send(Buffer.alloc(bytes)));

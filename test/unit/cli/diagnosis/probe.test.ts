@@ -1,6 +1,6 @@
 // Tests the probe of `doctor NAME`, and the container in which it runs.
 import { once } from 'node:events';
-import { type AddressInfo, createServer, Socket } from 'node:net';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { nodeSystem, probeCall, type ProbeRequest } from '../../../../src/cli/diagnosis/index.ts';
 import { losesLargePackets } from '../../../../src/cli/diagnosis/probe/packet-size.ts';
@@ -205,8 +205,6 @@ describe("the probe's container", () => {
   });
 });
 
-const startSocketTimer = Reflect.get(Socket.prototype, 'setTimeout');
-
 test.each([
   [
     'an error message and closes',
@@ -221,17 +219,25 @@ test.each([
   ],
   ['nothing and closes', (socket: Socket) => socket.end(), { result: 'closed' }],
 ])('a real connection to a server that sends %s', async (_, greet, expected) => {
-  // A stall of the process could outlast the 250 ms for which the probe watches a connection. That time therefore begins
-  // only when the data has been read, and never if the probe must see the close.
-  const setTimeoutSpy = vi.spyOn(Socket.prototype, 'setTimeout').mockImplementation(function (this: Socket, delayMs) {
-    return expected.result === 'closed' ? this : this.once('data', () => startSocketTimer.call(this, delayMs));
-  });
-  onTestFinished(() => setTimeoutSpy.mockRestore());
   const server = createServer((socket) => greet(socket.on('error', () => undefined)));
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const attempt = await nodeSystem.connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
   expect(attempt).toMatchObject({ ...expected, source: '127.0.0.1' });
+});
+
+test('a real connection that the server has closed during a stall of the probe is reported as closed', async () => {
+  // Node.js runs the expired timers between an immediate and its next read of the sockets.
+  const server = createServer((socket) =>
+    setImmediate(() => {
+      socket.destroy();
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
+    }),
+  );
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const attempt = await nodeSystem.connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
+  expect(attempt.result).toBe('closed');
 });
 
 test('a real connection reports a source port that is in use', async () => {
