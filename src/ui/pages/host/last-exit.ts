@@ -46,5 +46,6 @@ export function lastExitOf(
   const at = run?.exitedMs || seen?.at;
   if (exitCode === undefined && at === undefined) return undefined;
   const wasOutOfMemory = verdict?.exit?.wasOutOfMemory ?? (!isUp && container?.run?.wasOutOfMemory);
-  return { exitCode, at, cause: seen?.cause, restarts, ...(wasOutOfMemory && { wasOutOfMemory }) };
+  const cause = event?.cause ?? exit?.causeBeforeRemoval ?? exit?.cause;
+  return { exitCode, at, cause, restarts, ...(wasOutOfMemory && { wasOutOfMemory }) };
 }

@@ -43,6 +43,12 @@ test.each<[string, ContainerExplanation | undefined, Partial<RunHistory>, object
   ],
   ['that was removed', undefined, { events: [ended(9)] }, { exitCode: 3, at: 9, cause: 'crashed' }],
   ['on another host', container('exited'), { exits: [exit] }, { exitCode: 3, at: 9, cause: 'crashed' }],
+  [
+    'that was removed from another host after a crash',
+    undefined,
+    { exits: [{ ...exit, cause: 'stopped', causeBeforeRemoval: 'crashed' }] },
+    { exitCode: 3, at: 9, cause: 'crashed' },
+  ],
 ])('the last exit of a container %s', (_, subject, history, expected) => {
   expect(lastExitOf('app', subject, { exits: [], deployed: [], events: [], ...history })).toEqual(expected);
 });
