@@ -709,7 +709,8 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           sameName: pool.start('ours', 'first', '127.0.0.133', {}, [serverAddress]),
           encrypted: pool.start('ours', 'secret', '127.0.0.134', { encrypt: oldKey }, [serverAddress]),
         };
-        await waitForLog(outsiders.otherPlace, "Member 'server' part of wrong datacenter 'dc1'");
+        // The error names the first member of the server's list, whose order is random.
+        await waitForLog(outsiders.otherPlace, /Member '[\w-]+' part of wrong datacenter 'dc1'/);
         await waitForLog(server, "Member 'stranger' part of wrong datacenter 'dc9'");
         await waitForLog(outsiders.sameId, `Member 'first' has conflicting node ID '${id}' with this agent's ID`);
         await waitForLog(server, /Name conflict for 'first' both .* and .* are claiming/);
