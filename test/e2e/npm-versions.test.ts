@@ -11,7 +11,8 @@ import { browserSkipReason, openBrowser, readServiceRow } from '../helpers/brows
 import { commandBlocks } from '../helpers/manual-blocks.mjs';
 
 const run = promisify(execFile);
-const timeout = 400_000;
+/** Detects a hang, in ms. A case installs and builds the whole project, which can take over 400 s on two busy cores. */
+const timeout = 1_200_000;
 const isSkipped = browserSkipReason() !== undefined;
 const [newestMajor, ...olderMajors] = [12, 11] as const;
 const repository = resolve(import.meta.dirname, '../..');
