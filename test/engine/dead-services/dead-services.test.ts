@@ -1,6 +1,8 @@
 // Crosses kinds of failure with kinds of checks, for an agent on the host and one on a bridge. A real call decides
 // whether a service is dead, and the table in the guide says whether it must leave DNS. Healthy containers with the same
 // checks run beside the failing ones, and must stay in DNS all the time. It needs root and Docker 28.
+// @schedule alone, because all containers share the CPU weight of one cgroup. Beside other files, their probes can use
+// up that share, and the servers and the agent on the bridge then hardly run.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { engineSkipReason } from '../../helpers/engine/dockerd.ts';
@@ -60,8 +62,7 @@ class Scenario {
     const container = await CheckedContainer.start(this.agents.engine, { index: this.#containers++, ...options });
     const subject = { title, container };
     await this.#waitForCalls([subject], true);
-    for (const cell of cellsOf([subject]))
-      await waitUntil(`${titleOf(cell)} to be in DNS`, () => this.#resolves(cell), waitMsMax);
+    for (const cell of cellsOf([subject])) await this.#waitForDns(cell);
     return subject;
   }
 
@@ -104,6 +105,16 @@ class Scenario {
 
   #resolves({ container, kind, placement }: Cell): Promise<boolean> {
     return this.agents.resolves(placement, container.serviceName(kind));
+  }
+
+  async #waitForDns(cell: Cell): Promise<void> {
+    try {
+      await waitUntil(`${titleOf(cell)} to be in DNS`, () => this.#resolves(cell), waitMsMax);
+    } catch (error) {
+      // The list shows whether the agent lacks the service, or only its DNS does.
+      const containers = await this.agents.cli(cell.placement, 'ps');
+      throw new Error(`${cell.container.serviceName(cell.kind)}: ${String(error)}\n${containers}`, { cause: error });
+    }
   }
 
   async #waitForCalls(subjects: readonly Subject[], shouldSucceed: boolean): Promise<void> {
